@@ -145,7 +145,6 @@ export class Replica {
   }
 
   #write(message: Message, verbSource: ApplySource): void {
-    const source = isImported(message) ? "import" : verbSource
     const requester = requesterOf(message)
     const mutation = message.bytes.subarray(message.at + WRITE_HEAD_SIZE)
     const { waiting, purging } = this.#deps
@@ -155,7 +154,8 @@ export class Replica {
       // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
       // checks that it still owns the range.
       if (message.verb === VERB.write) this.#checkRoute(requester, mutation, viewLevelOf(message) === SYNCED)
-      if (purging !== undefined) checkOrigin(message, mutation, purging)
+      const isOfProof = purging !== undefined && checkOrigin(message, mutation, purging)
+      const source = isOfProof ? "repair" : isImported(message) ? "import" : verbSource
       applied = this.#local.applyAt(viewLevelOf(message), mutation, createdEpochOf(message), source, message.timeoutMs)
     } catch (error) {
       this.#refuse(requester, VERB.writeFailed, error)

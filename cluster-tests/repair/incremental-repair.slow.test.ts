@@ -208,7 +208,7 @@ test.each([false, true])(
     vi.spyOn(ProofRound.prototype, "open").mockImplementationOnce(async function (this: ProofRound) {
       const responses = await this.open()
       const tombstone = oldTombstone(cluster, key)
-      for (const one of proofs.mock.contexts as RepairProofs[]) one.arriving(tombstone)
+      for (const one of proofs.mock.contexts as RepairProofs[]) one.arrived(tombstone, false)
       await store.apply(tombstone, "hint", null)
       return responses
     })
@@ -276,18 +276,18 @@ test("while a member is of an older release, leaves are repaired without row has
 })
 
 test.each([false, true])(
-  "an old tombstone whose source has lost it hides no difference (purged: %s)",
-  async (isPurged) => {
+  "an old tombstone whose source has lost it is kept, and reaches the others (compacted: %s)",
+  async (isCompacted) => {
     const proofs = vi.spyOn(RepairProofs.prototype, "open")
     const cluster = await start()
     const { store } = cluster.node(3)
     const tombstone = oldTombstone(cluster, FIRST_KEY)
-    for (const one of proofs.mock.contexts as RepairProofs[]) one.arriving(tombstone, true)
+    for (const one of proofs.mock.contexts as RepairProofs[]) one.arrived(tombstone, true)
     await cluster.wait(Promise.resolve(store.apply(tombstone, "read_repair", null)))
-    if (isPurged) await cluster.wait(store.operations!.compact([cluster.table("ks", "t").id]))
+    if (isCompacted) await cluster.wait(store.operations!.compact([cluster.table("ks", "t").id]))
     // The repair must not skip the range as unwritten.
     for (let key = ROWS; key < ROWS + 30; key++) await run(cluster, 1, insert(key, 0), CONSISTENCY.all)
-    expect((await repair(cluster)).mutations).toBe(isPurged ? 1 : 2)
+    expect((await repair(cluster)).mutations).toBe(2)
   },
 )
 

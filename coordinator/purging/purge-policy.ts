@@ -105,8 +105,8 @@ export class PurgePolicy {
 
   /** Implements `StoreEvents.purgesOnProof`. */
   purgesOnProof(table: TableSchema): boolean {
-    const compared = needsProof(table) ? this.#options.proofs.provenBefore(table, "compared") : 0
-    return compared > 0 && compared < Infinity && compared >= this.purgeableBefore(table.id)
+    const proven = needsProof(table) ? this.#options.proofs.provenBefore(table) : 0
+    return proven > 0 && proven < Infinity
   }
 
   /** What keeps the table's data that has been dead for longer than the grace. Empty if nothing does. */

@@ -6,8 +6,8 @@
 //    least one row.
 // 2. Partitions are merged in token and key order. The result has the newest partition deletion, the disjoint union of
 //    the range tombstones, and each row reconciled from all versions, minus what those deletions cover.
-// 3. Whatever a replica lacks of the merged partition becomes its read repair. A replica with no trace of a row is not
-//    sent tombstones that it may have purged.
+// 3. Whatever a replica lacks of the merged partition becomes its read repair, except for dead data that it may have
+//    purged (old-deaths.ts).
 //
 // A view's stored rows are called entries. They carry the base cells that determine their key, and have their own merge
 // rule. They are never read-repaired, because a merged entry may describe a state that no base replica ever had
@@ -185,7 +185,7 @@ class Merger {
     if (table.kind === "view" || table.options.readRepair === "NONE" || omissions !== undefined) return merged
     replicaVersions.forEach(({ version, rows }, index) => {
       const { node } = answers[index] as DecodedResponse
-      for (const mutation of repairsOf(this.#command, merged, version, rows)) repairs.push({ node, mutation })
+      for (const mutation of repairsOf(this.#command, merged, node, version, rows)) repairs.push({ node, mutation })
     })
     return merged
   }

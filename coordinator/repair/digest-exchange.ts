@@ -15,6 +15,7 @@
 //   u32 random id of the replica's process, u32 its count of writes to the range when it began
 //   with flag HAS_PROOF: the answer to the step (proof-steps.ts). Without it, the proof is void on this replica.
 //   for each non-empty leaf: u16 leaf, 16 bytes digest, u32 rows, u32 bytes (capped at the u32 maximum)
+//   Flag FULL means that the replica cannot store writes. Releases before 0.8.0 neither set nor read it.
 //   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's. It
 //   is set only in responses to requests for 0 leaves.
 //
@@ -69,6 +70,7 @@ const INCREMENTAL = 4
 const PROVEN = 8
 const REQUESTER_AHEAD = 1
 const HAS_PROOF = 2
+const FULL = 4
 /** A throttled scan pauses this many times as long as it works. */
 const PAUSE_FACTOR = 9
 const MAX_BYTES = 0xffffffff
@@ -255,7 +257,7 @@ export class DigestExchange {
       const digests = await this.#scan(table, spec, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // What died before the proofs has reached every replica, and so cannot hide a difference in older data.
-      const areDeathsDelivered = isProven === true && proofs.boundOf(table.id, range, "compared") >= cut
+      const areDeathsDelivered = isProven === true && proofs.boundOf(table.id, range) >= cut
       if (!areDeathsDelivered && digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths))
         return { kind: "needsFull" }
       // Older data may have been lost since the baseline was offered, even during this scan.
@@ -297,7 +299,8 @@ export class DigestExchange {
   #respond(to: NodeId, requestId: number, answer: DigestResponse): void {
     const { router } = this.#options
     const { isRequesterAhead = false, proof = null } = answer.kind === "digests" ? answer : {}
-    const flags = (isRequesterAhead ? REQUESTER_AHEAD : 0) | (proof === null ? 0 : HAS_PROOF)
+    const flags =
+      (isRequesterAhead ? REQUESTER_AHEAD : 0) | (proof === null ? 0 : HAS_PROOF) | (proof?.isFull === true ? FULL : 0)
     const out = router.begin(VERB.repairDigestAnswer, flags, requestId)
     out.uint8(answer.kind === "silent" ? STATUS.failed : STATUS[answer.kind])
     if (answer.kind === "digests") {
@@ -330,7 +333,7 @@ function decodeResponse({ flags, bytes, at }: Message): DigestResponse {
   const status = reader.uint8("status")
   if (status !== STATUS.digests) return { kind: REJECTIONS.find((kind) => STATUS[kind] === status) ?? "failed" }
   const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
-  const proof = (flags & HAS_PROOF) === 0 ? null : readAnswer(reader)
+  const proof = (flags & HAS_PROOF) === 0 ? null : { ...readAnswer(reader), isFull: (flags & FULL) !== 0 }
   const digests: LeafDigest[] = []
   while (reader.remaining > 0) {
     digests.push({

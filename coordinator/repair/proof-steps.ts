@@ -7,7 +7,8 @@
 // The answer to `confirm` has the new bound. Releases before FEATURE_LEVEL.largeClusters send the previous one.
 //
 // A limit is the time of the oldest unfinished conditional update, or the u32 maximum. That update may still be written,
-// so the proof must not cover the tombstones that came after it.
+// so the proof must not cover the tombstones that came after it. A replica that cannot store writes also limits the proof
+// to the table's purge mark.
 import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../data/schema.ts"
@@ -27,6 +28,8 @@ export interface ProofStep {
 export interface ProofAnswer {
   readonly boundSeconds: number
   readonly limitSeconds: number
+  /** In the answer to `open`: the replica cannot store writes. It is sent as a flag of the response. */
+  readonly isFull?: boolean
 }
 
 export interface ProofStepDeps {
@@ -47,17 +50,19 @@ export async function takeStep(
 ): Promise<ProofAnswer | null> {
   const boundSeconds = proofs.boundOf(table.id, range)
   if (step === PROOF_STEP.open) {
-    if (!proofs.open(table, id, since)) return null
-    return { boundSeconds, limitSeconds: await oldestUnfinishedSeconds(table) }
+    const opened = proofs.open(table, range, id, since)
+    if (opened === null) return null
+    const unfinishedSeconds = await oldestUnfinishedSeconds(table)
+    return { boundSeconds, limitSeconds: Math.min(opened.limitSeconds, unfinishedSeconds), isFull: opened.isFull }
   }
   if (step === PROOF_STEP.confirm)
-    return proofs.confirm(table.id, id, range, limitSeconds)
+    return proofs.confirm(table.id, id, limitSeconds)
       ? { boundSeconds: proofs.boundOf(table.id, range), limitSeconds }
       : null
   // A write that was accepted long ago may still be waiting for the store. It must meet its tombstone before a purge.
   await writesSettled()
   await allDurable(store)
-  return proofs.isOpen(table.id, id) ? { boundSeconds, limitSeconds } : null
+  return proofs.compared(table.id, id) ? { boundSeconds, limitSeconds } : null
 }
 
 export function writeStep({ step, id, since, limitSeconds }: ProofStep, out: ByteWriter): void {

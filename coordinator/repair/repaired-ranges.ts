@@ -69,10 +69,17 @@ export class RepairedRanges {
     return true
   }
 
-  /** Moves every later time back to `at`. */
-  lowerTo(at: number): void {
+  /** Moves every later time back to `at`, within the range or else everywhere. */
+  lowerTo(at: number, range?: TokenRange): void {
+    const within = range === undefined ? null : partOf(range, at)
     const parts: Part[] = []
-    for (const part of this.#parts) append(parts, part.start, part.end, Math.min(part.at, at))
+    for (const { start, end, at: before } of this.#parts) {
+      const clamp = (token: bigint): bigint => (token < start ? start : token > end ? end : token)
+      const [low, high] = [clamp(within?.start ?? start), clamp(within?.end ?? end)]
+      append(parts, start, low, before)
+      append(parts, low, high, Math.min(before, at))
+      append(parts, high, end, before)
+    }
     this.#parts = parts
   }
 

@@ -88,10 +88,13 @@ export interface ViewWaits {
 
 /** The checks that keep purged data from returning (docs/internals/purging.md). */
 export interface PurgeChecks {
-  /** See DelayedWrites.check. */
-  admit(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind): void
-  /** See RepairProofs.arriving. */
-  arriving(mutation: Buffer, isReadRepair: boolean): void
+  /**
+   * Throws Refusal if the write is too late (DelayedWrites.check). Returns true if its source is "repair"
+   * (RepairProofs.admitRepair).
+   */
+  admit(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind, proofId?: number): boolean
+  /** See RepairProofs.arrived. */
+  arrived(mutation: Buffer, isReadRepair: boolean): void
   /** See PurgePolicy.trustedSeconds. */
   trustedSeconds(): number
   /** See PurgePolicy.slowestClockSeconds. */

@@ -39,6 +39,8 @@ export interface WriteOrigin {
   /** By this node's wall clock. */
   readonly beganMicros: number
   readonly kind: OriginKind
+  /** For the writes of a repair: the id of its proof. */
+  readonly proofId?: number | undefined
 }
 
 /**

@@ -50,6 +50,11 @@ export class DelayedWrites {
     this.#provenAtMs.set(table, Math.max(provenAtMs, this.#provenAtMs.get(table) ?? -Infinity))
   }
 
+  /** Refuses the copies that have begun until now. Must be called when this node goes without tombstones that it lacks. */
+  refuseEarlierCopies(table: TableId): void {
+    this.#provenAtMs.set(table, this.#options.clock.monotonicMs())
+  }
+
   /** Throws Refusal if the write is too late for any of its tables. `beganMicros` is by the clock of `sender`. */
   check(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind): void {
     const { clock, metadata, skewMs } = this.#options

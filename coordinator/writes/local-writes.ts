@@ -33,10 +33,10 @@ export const SYNCED: Consistency = CONSISTENCY.serial
 const VIEW_TIMEOUT_FRACTION = 0.9
 
 /** Writes whose acknowledgements count towards a consistency level. */
-const COUNTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["client", "replica", "import", "read_repair"])
+const COUNTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["client", "replica", "import", "read_repair", "repair"])
 
 /** Writes that another node has addressed to this one as an owner. */
-const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair", "import"])
+const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair", "repair", "import"])
 
 /**
  * Whether the table was truncated or dropped after epoch `createdEpoch`, which invalidates writes created then.
@@ -95,16 +95,15 @@ export class LocalWrites {
     if (stillValid === null) return false
     if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
     if (createdEpoch < snapshot.epoch && source !== "stream") checkSeal(stillValid, createdEpoch, snapshot)
-    purging?.arriving(stillValid, source === "read_repair")
     // Streamed and imported rows are not changes, so CDC does not record them.
-    const captured =
-      changes?.isOn === true && source !== "stream" && source !== "import"
-        ? changes.record(stillValid, isSynced)
-        : undefined
+    const isCaptured = changes?.isOn === true && source !== "stream" && source !== "import"
+    if (isCaptured) store.checkRoom?.(source)
+    const captured = isCaptured ? changes.record(stillValid, isSynced) : undefined
     const applied: MaybePromise<LogPosition> =
       this.#marked.size === 0
         ? store.apply(stillValid, source, derive, timeoutMs)
         : applyBesideMarks(this.#deps, stillValid, source, timeoutMs)
+    if (source !== "repair") purging?.arrived(stillValid, source === "read_repair")
     if (captured !== undefined)
       return Promise.all([captured, applied]).then(
         stillValid === mutation ? this.#fullyApplied : this.#partlyApplied,

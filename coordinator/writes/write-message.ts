@@ -7,8 +7,10 @@
 //   8       mutation       mutation.ts
 //   then    i64  began     when the write began, in microseconds by the sender's clock (delayed-writes.ts)
 //           u8   kind      see ORIGIN in requests/coordinator.ts
+//           u32  proof     only in the writes of a repair: the id of its proof (repair-proofs.ts)
 //
-// Releases below FEATURE_LEVEL.purgeProof neither send nor read the fields after the mutation.
+// Releases below FEATURE_LEVEL.purgeProof neither send nor read the fields after the mutation. Releases before 0.8.0
+// ignore the last one.
 //
 // An epoch is a position in the log of schema and membership changes. The replica discards updates that were created
 // before their table's last TRUNCATE. The envelope's epoch is the one at which the sender looked up the range's owners.
@@ -41,6 +43,11 @@ export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySo
   [VERB.paxosCommit, "replica"],
 ])
 
+/** The source of a write that the coordinator applies to its own store. */
+export function sourceOf({ isDelivery, isImport, verb }: WriteRecord): ApplySource {
+  return isDelivery ? (SOURCES.get(verb) as ApplySource) : isImport ? "import" : "client"
+}
+
 /** Builds the message that sends the record's mutation. */
 export function encodeWrite(
   router: MessageRouter,
@@ -55,14 +62,16 @@ export function encodeWrite(
   out.copy(record.bytes, 0, record.size)
   out.timestamp(highOf(record.beganMicros), lowOf(record.beganMicros))
   out.uint8(record.originKind)
+  if (record.proofId !== undefined) out.uint32(record.proofId)
 }
 
-/** Throws Refusal if the message's write began too long ago. */
-export function checkOrigin({ from, bytes, at }: Message, mutation: Buffer, purging: PurgeChecks): void {
+/** Calls PurgeChecks.admit with the origin of the message's write, and returns its result. */
+export function checkOrigin({ from, bytes, at }: Message, mutation: Buffer, purging: PurgeChecks): boolean {
   const origin = at + WRITE_HEAD_SIZE + readUint32(mutation, 0)
-  if (origin + ORIGIN_SIZE > bytes.length) return
+  if (origin + ORIGIN_SIZE > bytes.length) return false
   const beganMicros = readInt32(bytes, origin) * 2 ** 32 + readUint32(bytes, origin + 4)
-  purging.admit(mutation, from, beganMicros, bytes[origin + 8] as OriginKind)
+  const proofId = origin + ORIGIN_SIZE + 4 > bytes.length ? undefined : readUint32(bytes, origin + ORIGIN_SIZE)
+  return purging.admit(mutation, from, beganMicros, bytes[origin + 8] as OriginKind, proofId)
 }
 
 export function createdEpochOf({ bytes, at }: Message): Epoch {

@@ -32,7 +32,6 @@ import {
 } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import type { ApplySource } from "../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { keepUpdates } from "../../data/mutation-updates.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -58,7 +57,7 @@ import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
-import { SOURCES, encodeWrite } from "./write-message.ts"
+import { encodeWrite, sourceOf } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
 import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, takeLastResort, timeout } from "./write-outcome.ts"
@@ -342,15 +341,12 @@ export class WritePath {
 
   #applyHere(record: WriteRecord): void {
     const id = record.requestId
-    const source: ApplySource = record.isDelivery
-      ? (SOURCES.get(record.verb) as ApplySource)
-      : record.isImport
-        ? "import"
-        : "client"
     let applied: MaybePromise<Applied>
     try {
       const mutation = record.mutation()
-      this.#deps.purging?.admit(mutation, this.#view.self, record.beganMicros, record.originKind)
+      const { beganMicros, originKind, proofId } = record
+      const isOfProof = this.#deps.purging?.admit(mutation, this.#view.self, beganMicros, originKind, proofId)
+      const source = isOfProof === true ? "repair" : sourceOf(record)
       applied = this.#local.applyAt(viewLevel(record), mutation, record.createdEpoch, source, this.#timeoutMs(record))
     } catch (error) {
       this.#failHere(id, error)

@@ -48,6 +48,7 @@ export class WriteRecordPool {
     record.isSynced = completion.isSynced === true
     record.beganMicros = completion.origin?.beganMicros ?? this.#deps.clock.nowMicros()
     record.originKind = completion.origin?.kind ?? ORIGIN.request
+    record.proofId = completion.origin?.proofId
     record.trace = this.#deps.router.tracing.trace
     record.keep(mutation)
     return record

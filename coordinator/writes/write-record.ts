@@ -70,6 +70,7 @@ export class WriteRecord implements InFlight {
   /** The write's WriteOrigin. It also determines the age of its hints. */
   beganMicros = 0
   originKind: OriginKind = ORIGIN.request
+  proofId: number | undefined = undefined
   /**
    * Whether the mutation is independent of any read, so that a retry may advance `createdEpoch` to the current epoch.
    */

@@ -35,9 +35,15 @@ export function wirePurging(
 ): PurgingParts {
   const { self, router, metadata, heartbeats, storeHealth } = cluster
   const common = { self, router, metadata, clock, skewMs: (node: number) => cluster.clockSkew.skewMs(node) }
-  const proofs = new RepairProofs({ ...common, rollbacks: () => cluster.peerAges.rollbacks })
-  const viewProofs = new ViewProofs({ ...common, proofs, views })
   const delayedWrites = new DelayedWrites(common)
+  const proofs: RepairProofs = new RepairProofs({
+    ...common,
+    rollbacks: () => cluster.peerAges.rollbacks,
+    canStore: () => storeHealth.canStore,
+    trustedSeconds: () => policy.trustedSeconds(),
+    refuseEarlierCopies: (table) => delayedWrites.refuseEarlierCopies(table),
+  })
+  const viewProofs = new ViewProofs({ ...common, proofs, views })
   const clockJumps = new ClockJumps(clock, stateFile(disk, config.dataDirectory, "clock"))
   const policy = new PurgePolicy({
     ...common,
@@ -69,8 +75,11 @@ export function wirePurging(
     clockJumps,
     held,
     deadData,
-    admit: (mutation, sender, beganMicros, kind) => delayedWrites.check(mutation, sender, beganMicros, kind),
-    arriving: (mutation, isReadRepair) => proofs.arriving(mutation, isReadRepair),
+    admit: (mutation, sender, beganMicros, kind, proofId) => {
+      delayedWrites.check(mutation, sender, beganMicros, kind)
+      return proofId !== undefined && proofs.admitRepair(mutation, proofId)
+    },
+    arrived: (mutation, isReadRepair) => proofs.arrived(mutation, isReadRepair),
     trustedSeconds: () => policy.trustedSeconds(),
     slowestClockSeconds: () => policy.slowestClockSeconds(),
     adviceFor: (table) => held.adviceFor(table),

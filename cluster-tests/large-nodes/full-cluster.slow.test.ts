@@ -1,0 +1,109 @@
+// A node is down for a day, so the others purge nothing and fill their disks. It returns and fills its own. Without an
+// operator, the dead data must leave and writes must succeed again.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { run } from "../simulated/members.ts"
+import { pass } from "../simulated/purging.ts"
+import { everyNth } from "../tiers/sample.ts"
+import { int, noise, startScaled } from "./scaled-cluster.ts"
+
+const HOUR = 3600
+const [ROWS, ROW_BYTES] = [30, 20_000]
+const WINDOWS =
+  "{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'HOURS', 'compaction_window_size': 2}"
+const TIERS = "{'class': 'SizeTieredCompactionStrategy', 'tombstone_compaction_interval': 7200}"
+const TTL = 12 * HOUR
+
+/** `ttl` gives a row's TTL. A row is deleted `deletedAfter` rows later. */
+const LOADS = {
+  "a series": { compaction: WINDOWS, ttl: () => TTL },
+  "a series with deletions": {
+    compaction: WINDOWS,
+    ttl: () => TTL,
+    deletedAfter: (at) => (at % 5 === 0 ? 3 * ROWS : 0),
+  },
+  "a series with a view": { compaction: WINDOWS, ttl: () => TTL, hasView: true },
+  "short and long TTLs": { compaction: WINDOWS, ttl: (at) => (at % 2 === 0 ? HOUR : TTL) },
+  "lasting rows among expiring ones": { compaction: TIERS, ttl: (at) => (at % 50 === 0 ? 0 : TTL) },
+  "lasting rows that are deleted, with a view": {
+    compaction: TIERS,
+    ttl: (at) => (at % 10 === 0 ? 0 : TTL),
+    deletedAfter: (at) => (at % 10 === 0 ? 4 * ROWS : 0),
+    hasView: true,
+  },
+}
+
+test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full frees itself: %s", async (name) => {
+  const { compaction, ttl, deletedAfter = () => 0, hasView = false } = LOADS[name]
+  const log: string[] = []
+  const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
+    storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
+    warned: (node, line) => void log.push(`${node}: ${line}`),
+    configure: () => ({ tokensPerNode: 1 }),
+  })
+  const options = `gc_grace_seconds = ${3 * HOUR} AND compaction = ${compaction}`
+  await cql(`CREATE TABLE ks.t (k int, at int, g int, v blob, PRIMARY KEY (k, at)) WITH ${options}`)
+  if (hasView)
+    await cql(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
+      WHERE k IS NOT NULL AND at IS NOT NULL AND g IS NOT NULL PRIMARY KEY (g, k, at) WITH ${options}`)
+  const insert = await prepare("INSERT INTO ks.t (k, at, g, v) VALUES (?, ?, ?, ?) USING TTL ?")
+  const remove = await prepare("DELETE FROM ks.t WHERE k = ? AND at = ?")
+  const disks = [1, 2, 3].map((node) => cluster.simulation.disk(node))
+  const [lasting, deleted, deletions] = [new Set<number>(), new Set<number>(), new Map<number, number[]>()]
+  let next = 0
+  const write = async (at) => {
+    for (const old of deletions.get(at) ?? []) {
+      lasting.delete(old)
+      await remove(int(old % 20), int(old)).then(
+        () => deleted.add(old),
+        () => undefined,
+      )
+    }
+    if (deletedAfter(at) > 0) deletions.set(at + deletedAfter(at), [at])
+    await insert(int(at % 20), int(at), int(at % 97), noise(at, ROW_BYTES), int(ttl(at)))
+    if (ttl(at) === 0) lasting.add(at)
+  }
+  /** Returns how many writes of the last two hours were refused. */
+  const load = async (hours) => {
+    let refused = 0
+    for (; hours > 0; hours -= 2) {
+      refused = 0
+      for (let left = ROWS; left > 0; left -= 10) await many(10, () => write(next++).catch(() => refused++))
+      await cql(`SELECT at FROM ks.t WHERE k = ${hours % 20}`).catch(() => undefined)
+      await pass(cluster, 2 * HOUR)
+    }
+    return refused
+  }
+  await load(20)
+  const level = stats("t").diskBytes * (hasView ? 2 : 1)
+  for (const disk of disks) disk.capacityBytes = disk.usedBytes + level
+  expect(await load(4)).toBe(0)
+
+  cluster.kill(3)
+  await cluster.sleep(15_000)
+  expect(await load(24)).toBeGreaterThan(0)
+  // The node has little more room than its commit log's spare segments leave.
+  disks[2].capacityBytes = disks[2].usedBytes - (512 << 10)
+  await cluster.restart(3)
+  await cluster.sleep(60_000)
+  expect(new Set(log.filter((line) => line.includes("no space left")).map((line) => line[0])).size).toBe(3)
+
+  // The clients do not pause.
+  for (let hours = 0; (await load(2)) > 0; hours += 2) expect(hours).toBeLessThan(24)
+  await pass(cluster, 48 * HOUR, 8)
+  for (const node of [1, 2, 3]) {
+    expect(cluster.node(node).parts.storeHealth.canStore).toBe(true)
+    for (const table of hasView ? ["t", "v"] : ["t"]) {
+      const found = new Set((await run(cluster, node, `SELECT at FROM ks.${table}`, CONSISTENCY.one)).map(Number))
+      expect(
+        [...lasting].filter((at) => !found.has(at)),
+        "lost",
+      ).toEqual([])
+      expect(
+        [...deleted].filter((at) => found.has(at)),
+        "returned",
+      ).toEqual([])
+      expect(stats(table, node).diskBytes).toBeLessThan(level / 10 + 1.5 * found.size * ROW_BYTES)
+    }
+  }
+})
