@@ -1,5 +1,6 @@
 // What each node reports for the Health page of the console.
 // Nodes exchange these types as JSON; property names are part of the format.
+import type { Ailment } from "./ailments.ts"
 
 /** The rate of the last minute, and the latencies of the last five to ten. */
 export interface Traffic {
@@ -13,9 +14,20 @@ export interface TableName {
   readonly table: string
 }
 
+export interface AilingPeer {
+  readonly endpoint: string
+  readonly cause: Ailment
+  /** How long it has been ailing. */
+  readonly seconds: number
+}
+
 /** The rows that a node reports, by topic. */
 export interface Reports {
-  readonly release: { readonly release: string }
+  readonly release: {
+    readonly release: string
+    /** The peers that the node finds ailing. Releases before 0.8.0 omit it. */
+    readonly ailing?: readonly AilingPeer[]
+  }
   readonly requests: {
     readonly reads: Traffic
     readonly writes: Traffic

@@ -32,6 +32,7 @@ import { digestFiles } from "./read/file-digests.ts"
 import { deadBytes, heldBytes } from "./tables/held-bytes.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import { type SizeEstimate, type TokenInterval, estimateSizes } from "./tables/size-estimates.ts"
+import type { SyncTimes } from "./log/sync-times.ts"
 import { type StoreState, maxVersionOf } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
 import type { TableStore } from "./tables/table-store.ts"
@@ -151,6 +152,10 @@ export class StoreOperations implements FileDigests {
 
   digestFiles(table: TableId, digestSpec: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {
     return digestFiles(this.#state, this.#files, this.#table(table), digestSpec, timeoutMs)
+  }
+
+  get syncTimes(): SyncTimes {
+    return this.#state.log.syncTimes
   }
 
   get memtableBytes(): number {

@@ -99,6 +99,7 @@ function summaryOf({ state, figures }: WatchedNode, watch: Watch): string {
   const down = [...new Set(watch.ring.map(([, owner]) => owner))]
     .toSorted()
     .filter((name) => !figures.up.includes(name))
+  const { ailing = [] } = figures
   const pending = [
     figures.hintBytes > 0 ? `${shortCount(figures.hintBytes)} bytes of hints` : "",
     figures.viewUpdates > 0 ? `${shortCount(figures.viewUpdates)} view updates` : "",
@@ -106,6 +107,7 @@ function summaryOf({ state, figures }: WatchedNode, watch: Watch): string {
   return [
     levels.length < LEVELS.length ? `serves ${levels.join(", ") || "no level for all keys"}` : "",
     down.length > 0 ? `marked ${down.join(", ")} as down` : "sees all nodes as up",
+    ailing.length > 0 ? `finds ${ailing.join(", ")} ailing` : "",
     pending.length > 0 ? `has ${pending.join(" and ")} pending` : "",
   ]
     .filter(Boolean)

@@ -1,11 +1,12 @@
 // The sections of the Health panel that have one row for each node.
 import type { HealthRows } from "../../cli/console/health-types.ts"
+import { AILMENT_TEXTS } from "../../data/ailments.ts"
 import { bytesText, durationText } from "../../data/amount-text.ts"
-import type { Reports, Traffic } from "../../data/health-reports.ts"
+import type { AilingPeer, Reports, Traffic } from "../../data/health-reports.ts"
 import type { Cell, SectionSpec } from "./health-section.ts"
 import { type Reported, readReports, readTable, reportsOf } from "./health-sources.ts"
 
-type Member = HealthRows["gossip_info"] & { readonly release: string }
+type Member = HealthRows["gossip_info"] & { readonly release: string; readonly ailing: AilingPeer | undefined }
 type Storage = Reported<"storage">
 
 /** Compaction works on a disk that is 90 % full, so less headroom than this is low. */
@@ -22,9 +23,11 @@ export const NODES: SectionSpec<Member> = {
       ...rows.map(({ node, release }) => [node, release] as const),
       ...missing.map(({ node, reason }) => [node, /before .*/.exec(reason)?.[0] ?? "unknown"] as const),
     ])
+    const ailing = rows.flatMap((row) => row.ailing ?? []).sort((a, b) => b.seconds - a.seconds)
     const withRelease = members.rows.map((row) => ({
       ...row,
       release: releases.get(row.internal_address_and_port) ?? "",
+      ailing: ailing.find(({ endpoint }) => row.alive && endpoint === row.internal_address_and_port),
     }))
     return { ...members, rows: withRelease }
   },
@@ -32,8 +35,7 @@ export const NODES: SectionSpec<Member> = {
   keyOf: (node) => `${Number(node.alive || hasLeft(node))} ${node.dc} ${node.internal_address_and_port}`,
   columns: {
     Node: (node) => node.internal_address_and_port,
-    Status: (node) =>
-      node.alive ? { level: "good", text: "Up" } : { level: hasLeft(node) ? "idle" : "bad", text: "Down" },
+    Status: statusCell,
     State: ({ status }) => status.toLowerCase(),
     Release: ({ release }) => release,
     "Client address": (node) => node.native_address_and_port,
@@ -43,6 +45,9 @@ export const NODES: SectionSpec<Member> = {
   summaryOf(nodes) {
     const members = nodes.filter((node) => !hasLeft(node))
     const up = members.filter(({ alive }) => alive).length
+    const ailing = members.filter((node) => node.ailing !== undefined).length
+    if (ailing > 0)
+      return { level: up === members.length ? "warn" : "bad", text: `${up} of ${members.length} up, ${ailing} ailing` }
     return { level: up === members.length ? "good" : "bad", text: `${up} of ${members.length} up` }
   },
 }
@@ -98,6 +103,13 @@ export const STORAGE: SectionSpec<Storage> = {
       text: `${bytesText(nodes.reduce((sum, node) => sum + node.sstableBytes, 0))} of SSTables`,
     }
   },
+}
+
+function statusCell(node: Member): Cell {
+  if (!node.alive) return { level: hasLeft(node) ? "idle" : "bad", text: "Down" }
+  if (node.ailing === undefined) return { level: "good", text: "Up" }
+  const { cause, seconds } = node.ailing
+  return { level: "warn", text: `Ailing for ${durationText(1000 * seconds)}: ${AILMENT_TEXTS[cause]}` }
 }
 
 function hasLeft({ status }: { readonly status: string }): boolean {

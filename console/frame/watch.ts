@@ -7,6 +7,7 @@ export interface NodeStats {
   /** The number of messages sent to each other node. */
   readonly sent: Readonly<Record<string, number>>
   readonly up: readonly string[]
+  readonly ailing?: readonly string[]
   readonly levels: readonly string[]
   readonly hintBytes: number
   readonly viewUpdates: number

@@ -192,12 +192,12 @@ export class BatchLog {
     return table
   }
 
-  /** Chooses the nodes that store a batch coordinated by this node, preferring other racks. */
+  /** Chooses the nodes that store a batch coordinated by this node, preferring well nodes in other racks. */
   #batchLogNodes(): readonly NodeId[] {
     const view = this.#view
     const { nodes } = view.snapshot()
     const own = nodes.get(view.self)
-    const others = [...nodes.values()].filter(
+    const live = [...nodes.values()].filter(
       ({ node, state, tokens }) =>
         node !== view.self &&
         state === "normal" &&
@@ -205,7 +205,12 @@ export class BatchLog {
         view.isAlive(node) &&
         view.isInOwnDataCenter(node),
     )
-    if (others.length === 0) return [view.self]
+    if (live.length === 0) return [view.self]
+    const well = live.filter(({ node }) => !view.isAiling(node))
+    // This node stands in for an ailing one, so that the batch still has two copies if a peer is well.
+    if (well.length < Math.min(live.length, COPIES) && view.canStore(view.self))
+      return [...well.map(({ node }) => node), view.self]
+    const others = well.length > 0 ? well : live
     const shift = this.#deps.random.below(others.length)
     const rotated = [...others.slice(shift), ...others.slice(0, shift)]
     const elsewhere = rotated.filter(({ rack }) => rack !== own?.rack)

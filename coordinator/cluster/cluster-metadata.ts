@@ -163,4 +163,11 @@ export interface ClusterMetadata {
 /** The failure detector's view of which nodes are up. The coordinator always counts itself as up. */
 export interface Liveness {
   isAlive(node: number): boolean
+  /**
+   * Whether a peer that is up is persistently late or cannot store (docs/internals/ailing-nodes.md). It is a reason to
+   * prefer other nodes, and never to fail a request. False for this node.
+   */
+  isAiling?(node: number): boolean
+  /** False while the node, which may be this one, reports a full or hung disk. */
+  canStore?(node: number): boolean
 }

@@ -28,6 +28,12 @@ export class ClusterView {
   isAlive(node: NodeId): boolean {
     return node === this.self || this.#liveness.isAlive(node)
   }
+  isAiling(node: NodeId): boolean {
+    return this.#liveness.isAiling?.(node) === true
+  }
+  canStore(node: NodeId): boolean {
+    return this.#liveness.canStore?.(node) !== false
+  }
   isInOwnDataCenter(node: NodeId): boolean {
     return node === this.self || this.snapshot().nodes.get(node)?.dataCenter === this.#ownDataCenter()
   }

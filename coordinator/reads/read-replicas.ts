@@ -1,4 +1,5 @@
 // Chooses the replicas for a read: as many as the consistency level needs, this node first and then the fastest.
+// Ailing and damaged nodes come last.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -24,6 +25,8 @@ export function chooseReplicas(
   const required = view.requiredForRead(keyspace, consistency)
   const alive = replicas.filter((node) => view.isAlive(node) && view.counts(node, consistency))
   latency.sort(alive, view.self)
+  if (alive.some((node) => view.isAiling(node)))
+    alive.sort((a, b) => Number(view.isAiling(a)) - Number(view.isAiling(b)))
   const damaged = view.snapshot().damage.nodes
   if (damaged.size > 0) alive.sort((a, b) => Number(damaged.has(a)) - Number(damaged.has(b)))
   const replication = view.readReplication(keyspace)

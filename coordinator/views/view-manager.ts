@@ -205,7 +205,9 @@ export class ViewManager {
 
   sending(views: readonly TableId[], version: number): () => boolean {
     const { self, liveness } = this.#options
-    return sending(this.#outbox, views, version, (node) => node === self || liveness.isAlive(node))
+    const isPrompt = (node: number): boolean =>
+      (node === self || liveness.isAlive(node)) && liveness.isAiling?.(node) !== true
+    return sending(this.#outbox, views, version, isPrompt)
   }
 
   /** The latest version that the outbox has assigned to an obligation. */

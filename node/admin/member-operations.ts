@@ -48,6 +48,7 @@ export interface MemberParts {
   isAlive(node: number): boolean
   /** The tombstones that this node keeps beyond gc_grace_seconds, by cause. */
   heldTombstones?(): readonly HeldBytes[]
+  ailingWarnings?(): readonly string[]
   deadDataWarnings?(): readonly string[]
   /** The incomplete ranges of all nodes. */
   incomplete?(): readonly IncompleteReplica[]

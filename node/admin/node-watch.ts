@@ -7,6 +7,7 @@ import { viewsFedBy } from "../../data/logical-schema.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { partitionKeyOf } from "../../data/partition-key.ts"
 import type { LinkStats } from "../../runtime/real/ws-network.ts"
+import { ailingPeersOf } from "../members/ailing-reports.ts"
 import { type TrafficMetrics, trafficMetrics } from "../metrics/traffic-metrics.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/terms/expression-tree.ts"
@@ -32,6 +33,8 @@ export interface NodeWatch {
   readonly uptimeMs: number
   /** The nodes that this node considers up, including itself. */
   readonly up: readonly string[]
+  /** Those of them that it finds ailing. Releases before 0.8.0 omit it. */
+  readonly ailing?: readonly string[]
   /** The number of messages sent to each peer since the node started. */
   readonly sent: Readonly<Record<string, number>>
   /** Each token's position on the ring, from 0 to 1, with its owner. */
@@ -70,6 +73,7 @@ export function watchNode({
     incomplete: damage?.own().map(({ message }) => message) ?? [],
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => endpoints.get(node) as string),
+    ailing: ailingPeersOf({ metadata, heartbeats }).map(({ endpoint }) => endpoint),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [endpoints.get(node) ?? "", outgoing.sentCount])),
     ring: nodes
       .flatMap(({ node, tokens }) =>

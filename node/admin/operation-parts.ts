@@ -1,4 +1,5 @@
 // Adapts a fully wired node to the interfaces that the admin operations use.
+import { ailingPeersOf, ailingWarning } from "../members/ailing-reports.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError } from "./member-operations.ts"
@@ -36,6 +37,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       mover: parts.mover,
       clockSkew: parts.clockSkew,
       heldTombstones: () => parts.purging.held.report(),
+      ailingWarnings: () => ailingPeersOf(parts).map(ailingWarning),
       deadDataWarnings: () => parts.purging.deadData.warnings(),
       incomplete: () => parts.damage?.all() ?? [],
       drain: () => drainNode(parts),

@@ -47,6 +47,7 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
         ...[...members.metadata.current().schema.keyspaces.values()].flatMap(({ tables }) =>
           [...tables.values()].flatMap(suspensionWarnings),
         ),
+        ...(members.ailingWarnings?.() ?? []),
         ...(members.deadDataWarnings?.() ?? []),
       ],
     }),

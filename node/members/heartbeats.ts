@@ -8,8 +8,8 @@
 //
 // The message header carries the sender's epoch, its position in the metadata log (the Raft log of schema and
 // membership). The payload doubles as Raft's heartbeat (raft/raft.ts), so Raft needs no periodic messages of its own.
-// The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts. A probe has a request id. An answer has the
-// same id and the flag ANSWER.
+// The flag IDLE is for quiescence.ts, and peer-symptoms.ts has the flags from which ailing-peers.ts finds the peers that
+// are up but ailing. A probe has a request id. An answer has the same id and the flag ANSWER.
 //
 //   u32  term
 //   u32  leader    the Raft leader, or 0 if none is known
@@ -22,6 +22,7 @@
 //   u32  term      of the last metadata entry that the sender has applied
 //   u32  timeline  of that entry (metadata/history.ts)
 //   i64  time      the sender's wall clock in microseconds (clock-skew.ts)
+//   3 x u32        the fields of link-meter.ts; only with the flag `metered`
 //   u32  suspect   repeated up to the end: a peer whose heartbeat is overdue; only in a large cluster
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
@@ -29,10 +30,13 @@ import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import { CLOCK_TICK_MS, type Clock, IDLE_TICK_MS, type Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
+import type { Ailment } from "../../data/ailments.ts"
 import { ByteReader } from "../../data/bytes.ts"
+import { AilingPeers } from "./ailing-peers.ts"
 import { readMicros, writeMicros } from "./clock-skew.ts"
 import { FailureDetector } from "./failure-detector.ts"
 import type { RaftHeartbeat } from "../raft/raft-messages.ts"
+import { HEALTH_FLAG, LATE_MS, PeerSymptoms } from "./peer-symptoms.ts"
 import { Probes } from "./probes.ts"
 import { Quiescence } from "./quiescence.ts"
 
@@ -41,7 +45,6 @@ const PHI_CONVICT_THRESHOLD = 8
 /** Peers convict a silent node after 3.7 s, or a little later if its heartbeats were slow. */
 const CONVICTED_AFTER_MS = 5000
 const IDLE = 1
-const CANNOT_STORE = 2
 const ANSWER = 4
 /**
  * A peer that is silent for longer than this is not merely quiesced (idle, and sending heartbeats once a second), so
@@ -62,6 +65,8 @@ export interface PeerStamp {
 export interface HeartbeatEvents {
   up(node: number): void
   down(node: number): void
+  /** The peer has become ailing, or has recovered if `cause` is null. */
+  ailing(node: number, cause: Ailment | null): void
   onHeartbeat(node: number, epoch: number, raftHeartbeat: RaftHeartbeat): void
   onPeerTime(node: number, wallMicros: number): void
   /** Checks a heartbeat's sender (peer-checks.ts). A heartbeat that is not admitted has no effect. */
@@ -70,10 +75,12 @@ export interface HeartbeatEvents {
   /** Returns this node's own stamp for outgoing heartbeats. */
   stamp(): Omit<PeerStamp, "level">
   canStore(): boolean
+  isDiskSlow(): boolean
+  dataCenterOf(node: number): string
   raftHeartbeat(): RaftHeartbeat
   /** Whether this node has background work that the slower ticks of quiescence would delay. */
   hasWork(): boolean
-  isVoter(): boolean
+  voters(): readonly number[]
   /** This node's partners in a large cluster, or null in a small one. */
   partners(): readonly number[] | null
   /** The peers whose current state this node is waiting for. */
@@ -98,7 +105,8 @@ export class Heartbeats implements Liveness {
   readonly #alive = new Set<number>()
   /** When each peer that is down was first found to be so. */
   readonly #downSinceMs = new Map<number, number>()
-  readonly #notStoring = new Set<number>()
+  readonly #symptoms = new Map<number, PeerSymptoms>()
+  readonly #ailing = new AilingPeers((peer, cause) => this.#events.ailing(peer, cause))
   readonly #levels = new Map<number, number>()
   /** Each peer's last reported load, in KiB. */
   readonly #loads = new Map<number, number>()
@@ -173,13 +181,12 @@ export class Heartbeats implements Liveness {
     this.#probes.onHeartbeat(from, isAnswer ? message.requestId : 0)
     events.onHeartbeat(from, message.epoch, raftHeartbeat)
     if (payload.remaining >= 8) events.onPeerTime(from, readMicros(payload))
+    this.#symptomsOf(from).read(flags, payload, this.#clock.monotonicMs())
     while (payload.remaining >= 4) {
       const suspect = payload.uint32("suspect")
       if (this.#alive.has(suspect)) this.#probes.onSuspect(suspect)
     }
     this.noteDisk(from, disk)
-    if ((flags & CANNOT_STORE) !== 0) this.#notStoring.add(from)
-    else this.#notStoring.delete(from)
     this.updateLiveness(from)
     if (this.#isPartner(from)) this.quiescence.onHeartbeat(from, (flags & IDLE) !== 0)
     if (!isAnswer && this.isSending && (message.requestId !== 0 || !this.#isPartner(from))) {
@@ -209,10 +216,35 @@ export class Heartbeats implements Liveness {
     )
     if (this.#events.hasWork() || missed.length > 0) this.quiescence.markActive()
     // In a large cluster, nodes quiesce independently, and a voter that is awake would replace a quiesced leader.
-    this.quiescence.tick(partners ?? peers, partners === null || !this.#events.isVoter())
+    this.quiescence.tick(partners ?? peers, partners === null || !this.#events.voters().includes(this.#router.self))
+    this.#observe(peers, nowMs)
     if (isProbing) this.#tickProbes(peers, missed)
     this.#send(partners ?? peers)
     for (const peer of watched) this.updateLiveness(peer)
+  }
+
+  #observe(peers: readonly number[], nowMs: number): void {
+    const observed = peers.filter(
+      (peer) => this.#alive.has(peer) && (this.#isWatched(peer) || this.#symptomsOf(peer).hasNews),
+    )
+    const observations = observed.map((peer) => {
+      const symptoms = this.#symptomsOf(peer)
+      const isPartner = this.#isPartner(peer)
+      const allowedMs = isPartner && !this.quiescence.isPeerIdle(peer) ? LATE_MS : OVERDUE_MS
+      return {
+        peer,
+        dataCenter: this.#events.dataCenterOf(peer),
+        symptom: symptoms.take(this.#detector.silenceMs(peer, nowMs) > allowedMs),
+        isComparable: isPartner && symptoms.isMeasured,
+      }
+    })
+    this.#ailing.tick(observations, nowMs)
+  }
+
+  #symptomsOf(peer: number): PeerSymptoms {
+    let symptoms = this.#symptoms.get(peer)
+    if (symptoms === undefined) this.#symptoms.set(peer, (symptoms = new PeerSymptoms()))
+    return symptoms
   }
 
   #tickProbes(peers: readonly number[], missed: readonly number[]): void {
@@ -223,7 +255,8 @@ export class Heartbeats implements Liveness {
       canStore: this.#events.canStore(),
       clockOffsetMs: this.#clock.nowMicros() / 1000 - this.#clock.monotonicMs(),
     })
-    this.#probe([...new Set([...this.#probes.peers, ...missed, ...this.#events.awaited()])])
+    const doubtful = this.#ailing.doubtful((peer) => this.#alive.has(peer) && !this.#isPartner(peer))
+    this.#probe([...new Set([...this.#probes.peers, ...missed, ...doubtful, ...this.#events.awaited()])])
   }
 
   /** Probes the peers that this node has begun to wait for, ahead of the next tick. */
@@ -291,21 +324,29 @@ export class Heartbeats implements Liveness {
     if (leader === 0 || leader !== last?.leader || term !== last.term || index !== last.index)
       this.quiescence.markActive()
     const stamp = this.#events.stamp()
-    const flags = (this.quiescence.isIdle ? IDLE : 0) | (this.#events.canStore() ? 0 : CANNOT_STORE)
-    const out = this.#router.begin(VERB.heartbeat, flags | kind, requestId)
-    out.uint32(term)
-    out.uint32(leader)
-    out.uint32(index)
-    out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
-    out.uint32(stamp.age)
-    out.uint8(this.#ownDisk)
-    out.uint8(OWN_FEATURE_LEVEL)
-    out.uint32(stamp.run)
-    out.uint32(stamp.term)
-    out.uint32(stamp.timeline)
-    writeMicros(out, this.#clock.nowMicros())
-    for (const suspect of this.#probes.suspects) out.uint32(suspect)
-    for (const peer of peers) this.#router.send(peer, LANE.control)
+    const disk =
+      (this.#events.canStore() ? 0 : HEALTH_FLAG.cannotStore) | (this.#events.isDiskSlow() ? HEALTH_FLAG.slowDisk : 0)
+    const flags = kind | disk | (this.quiescence.isIdle ? IDLE : 0)
+    const [nowMicros, nowMs] = [this.#clock.nowMicros(), this.#clock.monotonicMs()]
+    for (const peer of peers) {
+      const symptoms = this.#symptomsOf(peer)
+      const opinion = (this.#alive.has(peer) ? 0 : HEALTH_FLAG.unheard) | (this.#avoids(peer) ? HEALTH_FLAG.avoided : 0)
+      const out = this.#router.begin(VERB.heartbeat, flags | opinion | symptoms.flags, requestId)
+      out.uint32(term)
+      out.uint32(leader)
+      out.uint32(index)
+      out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
+      out.uint32(stamp.age)
+      out.uint8(this.#ownDisk)
+      out.uint8(OWN_FEATURE_LEVEL)
+      out.uint32(stamp.run)
+      out.uint32(stamp.term)
+      out.uint32(stamp.timeline)
+      writeMicros(out, nowMicros)
+      symptoms.write(out, nowMs)
+      for (const suspect of this.#probes.suspects) out.uint32(suspect)
+      this.#router.send(peer, LANE.control)
+    }
   }
 
   get #ownDisk(): number {
@@ -321,6 +362,32 @@ export class Heartbeats implements Liveness {
     return node === this.#router.self || this.#alive.has(node)
   }
 
+  isAiling(node: number): boolean {
+    return this.#ailing.verdicts.has(node) && this.#alive.has(node)
+  }
+
+  /** Returns why and for how long the peer has been ailing, or null if it is well or down. */
+  ailmentOf(peer: number): { readonly cause: Ailment; readonly seconds: number } | null {
+    const verdict = this.#ailing.verdicts.get(peer)
+    if (verdict === undefined || !this.#alive.has(peer)) return null
+    return { cause: verdict.cause, seconds: Math.floor((this.#clock.monotonicMs() - verdict.sinceMs) / 1000) }
+  }
+
+  #avoids(peer: number): boolean {
+    const isWell = (node: number): boolean => this.isAlive(node) && !this.isAiling(node) && this.canStore(node)
+    return this.isAiling(peer) && this.#isMajority(isWell)
+  }
+
+  /** Whether a majority of the voters finds this node ailing, and can do without it. */
+  get isAvoided(): boolean {
+    return this.#isMajority((node) => this.#alive.has(node) && this.#symptomsOf(node).reports(HEALTH_FLAG.avoided))
+  }
+
+  #isMajority(isAmong: (node: number) => boolean): boolean {
+    const voters = this.#events.voters()
+    return 2 * voters.filter(isAmong).length > voters.length
+  }
+
   /** How long the peer has been down, counted from this node's start at most. 0 if it is up. */
   downSeconds(peer: number): number {
     const nowMs = this.#clock.monotonicMs()
@@ -334,9 +401,10 @@ export class Heartbeats implements Liveness {
     return kibibytes === undefined ? null : kibibytes * 1024
   }
 
-  /** Whether the peer can store writes, according to its last heartbeat. True if none has arrived. */
-  canStore(peer: number): boolean {
-    return !this.#notStoring.has(peer)
+  /** Whether the node can store writes. For a peer, its last heartbeat decides; true if none has arrived. */
+  canStore(node: number): boolean {
+    if (node === this.#router.self) return this.#events.canStore()
+    return this.#symptoms.get(node)?.reports(HEALTH_FLAG.cannotStore) !== true
   }
 
   featureLevelOf(node: number): number | null {

@@ -1,17 +1,24 @@
 // Tracks whether this node can store writes. A replica that cannot, because its disk is full or its commit log has
-// failed, still serves reads and sends heartbeats, but tells its peers that it is missing writes.
+// failed, still serves reads and sends heartbeats, but tells its peers that it is missing writes. It also tells them
+// if the syncs of its commit log are slow or hang.
 //
 // The store reports only the first of a series of rejected writes. The series is over when the commit log has grown
 // again. An idle node detects that by attempting a write that changes nothing.
 import type { LocalStore, LogPosition } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
+import { SyncTimes } from "../../storage/log/sync-times.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 
 /** A time UUID that is never the id of a compaction. */
 const PROBE_KEY = Buffer.from("00000000000010008000000000000000", "hex")
 
+const SLOW_SYNC_MS = 500
+const HUNG_SYNC_MS = 10_000
+
 export class StoreHealth {
+  /** Replaced by the times of the commit log once the store is open. */
+  syncTimes = new SyncTimes()
   /** The commit log's position when the write was rejected, or null while writes succeed. */
   #refusedAt: LogPosition | null = null
   #isProbing = false
@@ -24,6 +31,15 @@ export class StoreHealth {
 
   get canStore(): boolean {
     return this.#refusedAt === null && !this.#reserve.isFull
+  }
+
+  isSlow(nowMs: number): boolean {
+    return this.syncTimes.sustainedMs(nowMs) > SLOW_SYNC_MS
+  }
+
+  /** Whether a sync has been running for so long that peers should not expect this node to make anything durable. */
+  isHung(nowMs: number): boolean {
+    return this.syncTimes.runningMs(nowMs) > HUNG_SYNC_MS
   }
 
   refused(position: LogPosition): void {

@@ -72,6 +72,8 @@ export interface MetadataServiceOptions {
   /** Called when a disk operation fails. Rethrows errors that are bugs. */
   readonly failed: (error: unknown) => void
   readonly isAlive: (node: number) => boolean
+  /** Whether a majority of the voters finds this node ailing, and can elect another leader. */
+  readonly isAvoided?: () => boolean
   /** Returns the last FEATURE_LEVEL that the node sent, or null if it is unknown. */
   readonly featureLevelOf: (node: number) => number | null
   readonly smallClusterPeers: number
@@ -416,7 +418,9 @@ export class MetadataService implements ClusterMetadata {
 
   #afterRaftStep(): void {
     const { raft } = this.#replica
-    raft.isBehind = this.#mayBeBehind()
+    const isAvoided = this.#options.isAvoided?.() === true
+    if (isAvoided) raft.resign()
+    raft.isBehind = isAvoided || this.#mayBeBehind()
     this.#voterWatch.review(this.#hasManyPeers)
     if (this.#isApplying || raft.savedCommit <= this.#state.epoch) return
     this.#isApplying = true

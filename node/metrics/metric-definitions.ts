@@ -103,6 +103,10 @@ const CLUSTER = {
     "The failure detector's suspicion level (phi) for the peer. Absent until the peer has been heard from.",
   ),
   belvedere_endpoint_absent_seconds: gauge(PEER, "How long this node has seen the peer as down, or 0 if it is up."),
+  belvedere_endpoint_ailing_seconds: gauge(
+    [...PEER, "cause"],
+    "How long this node has seen the peer as ailing. Absent while the peer is well or down.",
+  ),
   belvedere_endpoint_clock_skew_seconds: gauge(
     PEER,
     "The peer's clock minus this node's clock. Absent until it has been measured.",

@@ -1,4 +1,5 @@
 // Collects the samples of the metrics that a node exports on /metrics. metric-definitions.ts describes them.
+import type { AilingPeer } from "../../data/health-reports.ts"
 import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import type { DeadDataRow } from "../../coordinator/purging/dead-data.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
@@ -29,6 +30,7 @@ export interface MetricsParts {
   /** A peer's clock minus this node's clock, or null if it has not been measured. */
   skewMs(node: number): number | null
   absentSeconds(node: number): number
+  ailmentOf(node: number): Omit<AilingPeer, "endpoint"> | null
   readonly incomplete: readonly IncompleteReplica[]
   readonly deadData: readonly DeadDataRow[]
   readonly heldTombstones: readonly HeldBytes[]
@@ -112,6 +114,7 @@ function clusterFamilies({
   phi,
   skewMs,
   absentSeconds,
+  ailmentOf,
   heldTombstones,
   deadData,
   refusedDelayedWrites,
@@ -142,6 +145,13 @@ function clusterFamilies({
     family(
       "belvedere_endpoint_absent_seconds",
       labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
+    ),
+    family(
+      "belvedere_endpoint_ailing_seconds",
+      labelled.flatMap(({ node, labels }) => {
+        const ailment = ailmentOf(node.node)
+        return ailment === null ? [] : one(ailment.seconds, { ...labels, cause: ailment.cause })
+      }),
     ),
     family(
       "belvedere_held_tombstone_bytes",

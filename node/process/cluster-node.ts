@@ -257,6 +257,7 @@ function startAdmin(
           refusedDelayedWrites: parts.purging.delayedWrites.refused,
           skewMs: (node) => parts.clockSkew.skewMs(node),
           absentSeconds: (node) => parts.heartbeats.downSeconds(node),
+          ailmentOf: (node) => parts.heartbeats.ailmentOf(node),
         }),
     },
     log,

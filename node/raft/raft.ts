@@ -44,7 +44,7 @@ export interface RaftOptions<Data> {
 export class Raft<Data> {
   readonly self: number
   readonly log: RaftLog<Data>
-  /** Blocks campaigning. Set while a peer may have applied entries that this node would overwrite as leader. */
+  /** Blocks campaigning. Set while a peer may have applied entries that this node would overwrite, or it is ailing. */
   isBehind = false
   readonly #random: Random
   readonly #timelineIds: Random

@@ -9,6 +9,7 @@ import { minOf } from "../../data/arrays.ts"
 import { reservedBytesOf } from "../../data/disk-space.ts"
 import { shownName } from "../../data/logical-schema.ts"
 import { DiskError } from "../../runtime/disk.ts"
+import { ailingPeersOf } from "../members/ailing-reports.ts"
 import { ownVersion } from "../support/own-version.ts"
 import type { Base } from "./base.ts"
 import { diskSpaceOf } from "./disk-usage.ts"
@@ -32,7 +33,7 @@ const CLUSTER_ERRORS = {
 
 /** Each list begins with its most important rows. */
 export const OWN_REPORTS: { readonly [Each in Topic]: (node: ReportingParts) => Reports[Each][] } = {
-  release: () => [{ release: ownVersion() }],
+  release: (node) => [{ release: ownVersion(), ailing: ailingPeersOf(node) }],
   requests: (node) => [requestsOf(node)],
   storage: (node) => [{ ...filesOf(node), ...repairsOf(node) }],
   deadData: ({ purging }) =>

@@ -3,6 +3,7 @@
 import type { StateFile } from "../../runtime/state-file.ts"
 import type { DialectAgreement } from "../members/dialect-agreement.ts"
 import { changedParts } from "../../data/schema-changes.ts"
+import { AILMENT_TEXTS } from "../../data/ailments.ts"
 import { minOf } from "../../data/arrays.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
@@ -92,15 +93,21 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const heartbeats: Heartbeats = new Heartbeats(router, clock, peers, {
     up: (node) => changed(node, true),
     down: (node) => changed(node, false),
+    ailing: (node, cause) => {
+      const state = cause === null ? "no longer ailing" : `ailing: ${AILMENT_TEXTS[cause]}`
+      log.info(`Node ${endpointOfNode(metadata, node) ?? node} is ${state}`)
+    },
     onHeartbeat: (node, epoch, raftHeartbeat) => metadata.heartbeat(node, epoch, raftHeartbeat),
     onPeerTime: (node, micros) => clockSkew.onHeartbeat(node, micros),
     admits: (message, stamp) => peerChecks.admitsHeartbeat(message, stamp),
     isAdmitted: (node) => peerChecks.isAdmitted(node),
     stamp: () => ({ ...endOf(metadata.state()), run: diskAge.run.id, age: diskAge.own }),
-    canStore: () => storeHealth.canStore,
+    canStore: () => storeHealth.canStore && !storeHealth.isHung(clock.monotonicMs()),
+    isDiskSlow: () => storeHealth.isSlow(clock.monotonicMs()),
+    dataCenterOf: (node) => metadata.current().nodes.get(node)?.dataCenter ?? "",
     raftHeartbeat: () => metadata.raftHeartbeat,
     hasWork: deps.hasWork,
-    isVoter: () => metadata.voters.includes(self),
+    voters: () => metadata.voters,
     partners: () =>
       metadata.isLargeCluster ? partnersOf(self, [...metadata.current().nodes.keys()], metadata.voters) : null,
     awaited: () =>

@@ -142,6 +142,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     requestCount(wired()),
   )
   const storage = await wireStorage(base, cluster, failures, rateLimiter)
+  if (storage.store.operations !== undefined) cluster.storeHealth.syncTimes = storage.store.operations.syncTimes
   reserve.memtableBytes = () => storage.store.operations?.memtableBytes ?? 0
   reserve.compactedBytes = () =>
     (storage.store.compactions?.() ?? []).reduce((sum, { doneBytes }) => sum + doneBytes, 0)

@@ -16,6 +16,7 @@ import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import { SEGMENT_HEADER_BYTES, chunkEnd } from "./commit-log-format.ts"
 import type { Segment } from "./commit-log-segments.ts"
 import { CommitLogError, CorruptFileError } from "../directory/errors.ts"
+import { SyncTimes } from "./sync-times.ts"
 
 export interface LogSyncOptions {
   readonly periodMs: number
@@ -48,6 +49,7 @@ interface Waiter {
 export class LogSync {
   /** Everything before this position is durable. */
   durable: LogPosition
+  readonly times = new SyncTimes()
   readonly #disk: Disk
   readonly #clock: Clock
   readonly #directory: string
@@ -153,6 +155,7 @@ export class LogSync {
       return
     }
     this.#isSyncing = true
+    if (segments.length > 0) this.times.started(this.#clock.monotonicMs())
     this.#next(segments, 0)
   }
 
@@ -195,6 +198,7 @@ export class LogSync {
   #synced(segments: readonly Segment[]): void {
     this.#isSyncing = false
     this.#lastMs = this.#clock.monotonicMs()
+    if (segments.length > 0) this.times.ended(this.#lastMs)
     this.#hasFailed = false
     const last = segments.at(-1)
     if (last !== undefined) this.durable = { segment: last.id, offset: last.syncedBytes }
@@ -213,6 +217,7 @@ export class LogSync {
   #ended(error: DiskError): void {
     this.#isSyncing = false
     this.#lastMs = this.#clock.monotonicMs()
+    this.times.ended(this.#lastMs)
     this.#failed(error)
   }
 

@@ -30,6 +30,7 @@ import {
 } from "./commit-log-format.ts"
 import { Segment, SegmentFiles } from "./commit-log-segments.ts"
 import { LogSync } from "./commit-log-sync.ts"
+import type { SyncTimes } from "./sync-times.ts"
 import { CommitLogError, DiskFullError, isResourceExhausted } from "../directory/errors.ts"
 
 /** The pause between syncs in periodic mode, while callers are waiting and none of them is urgent. */
@@ -262,6 +263,10 @@ export class CommitLog {
       this.#emptyBuffer()
       throw this.#missed
     }
+  }
+
+  get syncTimes(): SyncTimes {
+    return this.#sync.times
   }
 
   /**

@@ -215,8 +215,10 @@ export class OutboxDispatcher {
     return queue.hasRoom && this.isUp(queue.target)
   }
 
+  /** A replica that cannot store counts as down, because it would reject every entry, or never acknowledge it. */
   isUp(target: number): boolean {
-    return target === this.#options.self || this.#options.liveness.isAlive(target)
+    const { self, liveness } = this.#options
+    return (target === self || liveness.isAlive(target)) && liveness.canStore?.(target) !== false
   }
 
   /**

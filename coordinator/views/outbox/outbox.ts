@@ -12,7 +12,8 @@
 // 4. A replica acknowledges a batch once it is durable there. The ack counts for each obligation that still has the
 //    version that was sent. The last replica's ack completes the obligation and releases its log segment.
 // 5. An entry that times out or is rejected is built and sent again. For a replica that is down, that happens when it
-//    comes back. When range ownership changes, every open obligation also goes to the new replicas.
+//    comes back. When range ownership changes, every open obligation also goes to the new replicas. A replica that cannot
+//    store counts as down.
 //
 // This file keeps the obligations, and outbox-obligation.ts describes their states. outbox-dispatcher.ts decides which
 // replica gets which of them when, and outbox-sender.ts builds and sends the batches.
@@ -150,9 +151,11 @@ export class Outbox {
 
   /**
    * The back-pressure signal: the longest queue of any live view replica, plus updates not yet queued. Replicas that
-   * are down are excluded, so that an outage does not throttle writes.
+   * are down are excluded, so that an outage does not throttle writes. Slower writes would not help a node that cannot
+   * store either, so its own signal is 0.
    */
   get liveBacklog(): number {
+    if (!this.#dispatcher.isUp(this.#options.self)) return 0
     return this.#dispatcher.liveBacklog + this.overflow.unsent
   }
 
@@ -253,9 +256,8 @@ export class Outbox {
 
   #readBackOverflow(): void {
     if (this.overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
-    const { liveness } = this.#options
     this.overflow.readNext(
-      (node) => liveness.isAlive(node),
+      (node) => this.#dispatcher.isUp(node),
       (bytes, position, sinceVersion) => this.#addAgain(bytes, position, sinceVersion),
       () => this.#readBackOverflow(),
     )

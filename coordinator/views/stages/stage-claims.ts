@@ -101,16 +101,23 @@ export class StageClaims {
       const old = claims.allOpen.filter((claim) => lingering.has(claim))
       return [...Map.groupBy(old, ({ node }) => node)].map(async ([node, ofNode]) => {
         const running = (await this.#ask(node, { result, action: "list" })) as number[] | null
-        for (const { timestamp } of ofNode) {
-          if (running?.includes(timestamp) === true) continue
-          claims.abandon(timestamp)
-          this.#voterOf(result)?.end(timestamp, [])
-        }
+        for (const { timestamp } of ofNode) if (running?.includes(timestamp) !== true) this.#abandon(result, timestamp)
       })
     })
     this.#lingering = new Set([...this.#byResult.values()].flatMap(({ allOpen }) => allOpen))
     await Promise.all(checks)
     this.#isChecking = false
+  }
+
+  /** Abandons the claims of ailing nodes, because rewriting their rows is faster than waiting for them. */
+  abandonAiling(result: TableId): void {
+    for (const { node, timestamp } of this.of(result).allOpen)
+      if (this.#deps.liveness.isAiling?.(node) === true) this.#abandon(result, timestamp)
+  }
+
+  #abandon(result: TableId, timestamp: number): void {
+    this.of(result).abandon(timestamp)
+    this.#voterOf(result)?.end(timestamp, [])
   }
 
   /** Resolves with whether the current claims are durable. One write serves all callers that were waiting for it. */

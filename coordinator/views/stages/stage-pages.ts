@@ -20,7 +20,7 @@ import {
 } from "./row-differences.ts"
 import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
-import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
+import { type StageQuorum, globalQuorumAmong, quorumAmong } from "./stage-quorum.ts"
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
 import { type ChangeTracker, type RowPage, StageRows } from "./stage-rows.ts"
 import type { PageEnd, RowOwner } from "./stored-page.ts"
@@ -50,6 +50,8 @@ export interface LocalComparison extends Comparison {
 
 export interface UpdateReplicas extends Participants {
   readonly quorum: StageQuorum
+  /** Whether a live replica was left out because it is ailing. */
+  readonly omitsAiling: boolean
 }
 
 const NOTHING_COMPARED: LocalComparison = {
@@ -137,22 +139,35 @@ export class StagePages {
     return text
   }
 
-  /** Returns this node's index among the token's live replicas, or -1 if it is not a replica. */
+  /** Returns this node's index among the token's live replicas that are not ailing, or -1 if it is not a replica. */
   rankAt(token: Token): number {
     const { read, pending } = this.placementAt(token)
     const replicas = this.#coversPending ? [...read, ...pending] : read
-    return replicas.filter((node) => isLive(this.#deps, node)).indexOf(this.#deps.self)
+    return replicas.filter((node) => isLive(this.#deps, node) && !this.#cluster.isAiling(node)).indexOf(this.#deps.self)
   }
 
   isPendingAt(token: Token): boolean {
     return this.#coversPending && this.placementAt(token).pending.includes(this.#deps.self)
   }
 
-  /** Returns the replicas that take part in an update. Throws UnavailableError unless they are a quorum. */
+  /**
+   * Returns the replicas that take part in an update: the live ones, less those that are ailing if a quorum remains.
+   * Throws UnavailableError unless they are a quorum.
+   */
   async replicasAt(token: Token, replicas: StageReplicas): Promise<UpdateReplicas> {
     const placement = this.placementAt(token)
+    const well = placement.read.filter((node) => !this.#cluster.isAiling(node))
+    if (well.length < placement.read.length) {
+      const preferred = await replicas.among(well)
+      const quorum = globalQuorumAmong(this.#cluster, this.result.keyspace, placement, preferred.nodes)
+      if (quorum !== null) return { ...preferred, quorum, omitsAiling: true }
+    }
     const found = await replicas.among(placement.read)
-    return { ...found, quorum: quorumAmong(this.#cluster, this.result.keyspace, placement, found.nodes) }
+    return {
+      ...found,
+      omitsAiling: false,
+      quorum: quorumAmong(this.#cluster, this.result.keyspace, placement, found.nodes),
+    }
   }
 
   async yieldWhile(isClaimed: () => boolean): Promise<void> {
@@ -242,7 +257,7 @@ export class StagePages {
   writer(
     differences: readonly Difference[],
     { epoch, timestamp }: { timestamp: number; epoch: number },
-    { quorum, nowMicros, latestMicros }: UpdateReplicas,
+    { quorum, omitsAiling, nowMicros, latestMicros }: UpdateReplicas,
   ): () => Promise<boolean> {
     const { coordinator } = this.#deps
     const nowMs = msOf(this.fill === null ? nowMicros() : latestMicros())
@@ -256,10 +271,12 @@ export class StagePages {
       })
     return async () => {
       // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
-      const isEverywhere = await write(CONSISTENCY.all).then(
-        () => true,
-        () => false,
-      )
+      const isEverywhere =
+        !omitsAiling &&
+        (await write(CONSISTENCY.all).then(
+          () => true,
+          () => false,
+        ))
       if (!isEverywhere) await write(quorum.level)
       this.writes++
       return isEverywhere

@@ -28,6 +28,17 @@ export function quorumAmong(
   return global
 }
 
+/** Returns the quorum of all data centres together, or null if the nodes are too few for it. */
+export function globalQuorumAmong(
+  cluster: ClusterView,
+  keyspace: string,
+  placement: Placement,
+  nodes: readonly number[],
+): StageQuorum | null {
+  const global = quorumAt(cluster, keyspace, placement, CONSISTENCY.quorum)
+  return global.shortfall(nodes) === null ? global : null
+}
+
 function quorumAt(
   cluster: ClusterView,
   keyspace: string,

@@ -202,6 +202,7 @@ export class Stages {
       stage: { marks },
       instance,
     } = running
+    this.#claims.abandonAiling(result)
     const known = tickets[this.#deps.self]
     const { fill } = running.stage.pages
     if (known?.instance !== instance) fill?.tick(true)

@@ -74,6 +74,9 @@ export class ChainWait {
     const isCurrent = (): boolean =>
       isWanted() &&
       (cluster.snapshot() === before || basisOf(cluster.snapshot(), this.#currentView()) === basisOf(before, view))
+    // A wait that got stuck without an ailing node may need it.
+    const isAwaited = (node: number): boolean =>
+      cluster.isAlive(node) && (stepTimeoutMs > FIRST_STEP_TIMEOUT_MS || !cluster.isAiling(node))
     let members: readonly number[] = nodes
     for (const link of links) {
       if (!(await this.#untilReady(link, isCurrent))) return "outdated"
@@ -89,7 +92,7 @@ export class ChainWait {
           link === links.at(-1) && stepTimeoutMs === FIRST_STEP_TIMEOUT_MS
             ? startMs
             : startMs + GRACE_FRACTION * stepTimeoutMs
-        const run = new StepRun({ clock, cluster, step, nodes, members, narrowAtMs, suffice, isUseful })
+        const run = new StepRun({ clock, cluster, step, nodes, members, narrowAtMs, isAwaited, suffice, isUseful })
         this.cause = () => run.causes
         const remaining = await run.run()
         if (remaining === null) return isCurrent() ? "stuck" : "outdated"

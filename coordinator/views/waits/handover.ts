@@ -38,6 +38,7 @@ export async function handOver(
       nodes,
       members: nodes,
       narrowAtMs: startMs + TIMEOUT_MS / 2,
+      isAwaited: (node) => cluster.isAlive(node),
       suffice: levelTest(cluster, keyspace, level),
       isUseful: () =>
         isWanted() && clock.monotonicMs() < startMs + TIMEOUT_MS && unavailable(cluster, keyspace, level) === null,

@@ -9,6 +9,7 @@ import type { Ticket, WaitRequest, WaitResponse } from "../stages/stages.ts"
 import type { Broadcast } from "../state/broadcast.ts"
 import type { Step } from "./step.ts"
 
+/** `nodes` are those whose own groups the others wait for. Any other node may be asked too. */
 export function stageStep(
   clock: Clock,
   requests: Broadcast<WaitRequest, WaitResponse>,

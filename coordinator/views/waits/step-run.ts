@@ -19,6 +19,8 @@ export interface StepOptions {
   readonly members: readonly number[]
   /** From then on, the step does not wait for members that it can do without. */
   readonly narrowAtMs: number
+  /** Whether the step waits until `narrowAtMs` for a member that it can do without. */
+  isAwaited(node: number): boolean
   suffice(nodes: ReadonlySet<number>): boolean
   /** Once false, it stays so. */
   isUseful(): boolean
@@ -91,13 +93,13 @@ export class StepRun {
 
   /** Returns members that have finished and have each other's updates, if they suffice. */
   #finished(): number[] | null {
-    const { clock, cluster, members, narrowAtMs, suffice } = this.#options
+    const { clock, members, narrowAtMs, isAwaited, suffice } = this.#options
     const nodes = new Set(members.filter((node) => this.#lacking.has(node)))
     const lacks = (from: number, to: number): number => Number(this.#lacking.get(from)?.includes(to))
     // Of two nodes with a gap between them, the receiver is more likely to be at fault.
     const gapsOf = (node: number): number =>
       [...nodes].reduce((sum, other) => sum + 2 * lacks(node, other) + 3 * lacks(other, node), 0)
-    const hasAllLive = (): boolean => members.every((node) => nodes.has(node) || !cluster.isAlive(node))
+    const hasAllLive = (): boolean => members.every((node) => nodes.has(node) || !isAwaited(node))
     while ((hasAllLive() || clock.monotonicMs() >= narrowAtMs) && suffice(nodes)) {
       const [worst] = [...nodes].map((node) => ({ node, gaps: gapsOf(node) })).sort((a, b) => b.gaps - a.gaps)
       if (worst === undefined || worst.gaps === 0) return [...nodes]

@@ -161,7 +161,10 @@ export class ViewWaits {
     return {
       unready: () => null,
       // The updates that end in the first step mark the other replicas.
-      steps: (nodes) => [1, 2].map(() => stageStep(this.#deps.clock, this.#stages, result, nodes, onMissed)),
+      steps: (nodes) => {
+        const well = nodes.filter((node) => !this.#cluster.isAiling(node))
+        return [1, 2].map(() => stageStep(this.#deps.clock, this.#stages, result, well, onMissed))
+      },
     }
   }
 

@@ -20,6 +20,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node at {{ $labels.endpoint }} is marked as down."
+      - alert: BelvedereNodeAiling
+        expr: max by (namespace, cassandra_cluster, endpoint, cause) (belvedere_endpoint_ailing_seconds{$PODS}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The node at {{ $labels.endpoint }} is up, but has been ailing for {{ $value | humanizeDuration }} ({{ $labels.cause }})."
       - alert: BelvedereReplicaIncomplete
         expr: belvedere_incomplete_tables{$PODS} > 0
         for: 10m

@@ -1,0 +1,66 @@
+// What the heartbeats of one peer show about its health, for ailing-peers.ts.
+import type { Ailment } from "../../data/ailments.ts"
+import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import { LinkMeter } from "./link-meter.ts"
+
+/** A quarter of the write timeout, and more than a round trip between continents. */
+export const LATE_MS = 500
+
+/** The flags of a heartbeat that concern health. heartbeats.ts has the others. */
+export const HEALTH_FLAG = {
+  cannotStore: 2,
+  /** The payload has the fields of link-meter.ts. Releases before 0.8.0 set neither this flag nor the following. */
+  metered: 8,
+  slowDisk: 16,
+  /** The sender has marked the receiver as down, or has lost heartbeats from it since the last of its own. */
+  unheard: 32,
+  /** The sender finds the receiver ailing, and a majority of the voters well. */
+  avoided: 64,
+} as const
+
+export class PeerSymptoms {
+  /** Whether a heartbeat has arrived since the last `take`. */
+  hasNews = false
+  readonly #meter = new LinkMeter()
+  #flags = 0
+  #hasUnreportedGap = false
+
+  get isMeasured(): boolean {
+    return this.#meter.roundTripMs !== null
+  }
+
+  /** Whether the peer's last heartbeat had the flag. */
+  reports(flag: number): boolean {
+    return (this.#flags & flag) !== 0
+  }
+
+  /** Records a heartbeat. `payload` is positioned at the fields of the meter, if it has them. */
+  read(flags: number, payload: ByteReader, nowMs: number): void {
+    this.#flags = flags
+    if (this.reports(HEALTH_FLAG.metered)) this.#meter.read(payload, nowMs)
+    this.hasNews = true
+  }
+
+  /** The flags for the next heartbeat to the peer. */
+  get flags(): number {
+    return HEALTH_FLAG.metered | (this.#hasUnreportedGap ? HEALTH_FLAG.unheard : 0)
+  }
+
+  write(out: ByteWriter, nowMs: number): void {
+    this.#hasUnreportedGap = false
+    this.#meter.write(out, nowMs)
+  }
+
+  /** Returns the symptom at this tick, or null. `isSilent` means that the next heartbeat is late. */
+  take(isSilent: boolean): Ailment | null {
+    const hasGap = this.#meter.takeLoss()
+    // Only the last heartbeat counts, because the first one on a new link is sent before the peer has heard this node.
+    const hasLoss = hasGap || (this.hasNews && this.reports(HEALTH_FLAG.unheard))
+    this.#hasUnreportedGap ||= hasGap
+    this.hasNews = false
+    if (this.reports(HEALTH_FLAG.cannotStore)) return "cannot_store"
+    if (this.reports(HEALTH_FLAG.slowDisk)) return "slow_disk"
+    if (hasLoss) return "loss"
+    return isSilent || (this.#meter.roundTripMs ?? 0) > LATE_MS ? "late" : null
+  }
+}
