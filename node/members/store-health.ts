@@ -19,8 +19,8 @@ const HUNG_SYNC_MS = 10_000
 export class StoreHealth {
   /** Replaced by the times of the commit log once the store is open. */
   syncTimes = new SyncTimes()
-  /** The commit log's position when the write was rejected, or null while writes succeed. */
-  #refusedAt: LogPosition | null = null
+  /** The store and its commit log's position when the write was rejected, or null while writes succeed. */
+  #refusal: { readonly store: LocalStore; readonly position: LogPosition } | null = null
   #isProbing = false
   readonly #reserve: { readonly isFull: boolean }
 
@@ -30,7 +30,14 @@ export class StoreHealth {
   }
 
   get canStore(): boolean {
-    return this.#refusedAt === null && !this.#reserve.isFull
+    return !this.#isRefusing && !this.#reserve.isFull
+  }
+
+  get #isRefusing(): boolean {
+    if (this.#refusal === null) return false
+    const { store, position } = this.#refusal
+    const { segment, offset } = store.lastPosition()
+    return segment === position.segment && offset === position.offset
   }
 
   isSlow(nowMs: number): boolean {
@@ -42,17 +49,12 @@ export class StoreHealth {
     return this.syncTimes.runningMs(nowMs) > HUNG_SYNC_MS
   }
 
-  refused(position: LogPosition): void {
-    this.#refusedAt = { ...position }
+  refused(store: LocalStore): void {
+    this.#refusal = { store, position: { ...store.lastPosition() } }
   }
 
   async tick(store: LocalStore): Promise<void> {
-    if (this.#refusedAt === null || this.#isProbing) return
-    const { segment, offset } = store.lastPosition()
-    if (segment !== this.#refusedAt.segment || offset !== this.#refusedAt.offset) {
-      this.#refusedAt = null
-      return
-    }
+    if (!this.#isRefusing || this.#isProbing) return
     this.#isProbing = true
     try {
       await store.apply(probe(), "client", null)

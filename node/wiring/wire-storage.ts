@@ -78,7 +78,7 @@ export async function wireStorage(
     compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
     logFailed: (error) => {
       // Commit log damage that startup ignores is reported before `store` is assigned.
-      if (isOpen) storeHealth.refused(store.lastPosition())
+      if (isOpen) storeHealth.refused(store)
       failures.logFailed(error)
     },
   })
