@@ -107,3 +107,29 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
     }
   }
 })
+
+test("a replica whose disk is full of a view frees it, although it cannot store the view's pending updates", async () => {
+  const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
+    storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
+    configure: () => ({ tokensPerNode: 1 }),
+  })
+  const options = `gc_grace_seconds = ${3 * HOUR} AND compaction = ${WINDOWS}`
+  await cql(`CREATE TABLE ks.t (k int PRIMARY KEY, g int, v blob) WITH default_time_to_live = ${TTL} AND ${options}`)
+  await cql(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
+    WHERE k IS NOT NULL AND g IS NOT NULL PRIMARY KEY (g, k) WITH ${options}`)
+  const insert = await prepare("INSERT INTO ks.t (k, g, v) VALUES (?, ?, ?)")
+  const write = async (first, count) => {
+    for (let k = first; k < first + count; k += 10) {
+      await many(10, (more) => insert(int(k + more), int(more), noise(k + more, ROW_BYTES)))
+      await cluster.sleep(100)
+    }
+  }
+  const disk = cluster.simulation.disk(3)
+  disk.capacityBytes = disk.usedBytes + (4 << 20)
+  await write(0, 300)
+  expect(cluster.node(3).parts.storeHealth.canStore).toBe(false)
+  await pass(cluster, 60 * HOUR, 30)
+  const rowsOf = (node) => stats("t", node).diskRows + stats("v", node).diskRows
+  expect([1, 2, 3].map(rowsOf)).toEqual([0, 0, 0])
+  expect(cluster.node(3).parts.storeHealth.canStore).toBe(true)
+})

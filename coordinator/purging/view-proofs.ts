@@ -6,6 +6,10 @@
 // A view purges up to the earliest report. A lost message only makes a report older, which is safe. In a large
 // cluster, each report therefore goes to only some nodes, in rotation, unless it lowers a settled time.
 //
+// A replica does not need its own pending updates in order to purge, because those are built from the current rows. If only
+// one replica is behind, it therefore gets a later report than the others. Otherwise a replica with a full disk could never
+// make room for those updates.
+//
 // VERB.viewsSettled has no response, and is sent only when every member has FEATURE_LEVEL.purgeProof. Big-endian.
 //   for each view: u32 view, u32 the epoch of its keyspace's owners, u32 the settled time (seconds, sender's clock)
 import { minOf } from "../../data/arrays.ts"
@@ -33,7 +37,7 @@ export interface ViewProofsOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly proofs: RepairProofs
-  readonly views: Pick<ViewManager, "backlogs" | "dirty">
+  readonly views: Pick<ViewManager, "backlogs" | "dirty" | "lastVersion" | "replicasBehind">
   /** The node's clock minus this node's, or null if it has not been measured. */
   skewMs(node: NodeId): number | null
 }
@@ -48,11 +52,22 @@ interface Candidate extends Report {
   readonly atMs: number
 }
 
+/** A report for the only replica that lacks view updates. */
+interface ReportFor extends Report {
+  readonly node: NodeId
+}
+
 export class ViewProofs {
   readonly #options: ViewProofsOptions
   /** The latest reports by view and by node, including this node's. */
   readonly #reports = new Map<TableId, Map<NodeId, Report>>()
+  /** This node's last report to the others. */
+  readonly #settled = new Map<TableId, Report>()
   readonly #candidates = new Map<TableId, Candidate>()
+  /** For the views whose candidate waits: a later proof, with the outbox version of its time. */
+  readonly #laterCandidates = new Map<TableId, Report & { readonly version: number }>()
+  /** The nodes whose last report was later than that of the others. */
+  #behindNodes: readonly NodeId[] = []
   #reportedAtMs = -Infinity
   #nextRecipient: number
 
@@ -84,23 +99,42 @@ export class ViewProofs {
     const isRepaired = all.some(({ view }) => proofs.provenAtMs(view?.baseTable ?? -1) >= this.#reportedAtMs)
     if (!isRepaired && clock.monotonicMs() - this.#reportedAtMs < REPORT_EVERY_MS) return
     this.#reportedAtMs = clock.monotonicMs()
-    for (const byView of [this.#reports, this.#candidates])
+    for (const byView of [this.#reports, this.#settled, this.#candidates, this.#laterCandidates])
       for (const id of byView.keys()) if (snapshot.schema.tableById(id) === null) byView.delete(id)
     if (all.length === 0 || snapshot.nodes.size < 2 || !supports(metadata, "purgeProof")) return
     const backlogOf = views.backlogs()
-    const reports = all.map((view) => ({ id: view.id, ...this.#settle(view, backlogOf(view)) }))
-    const isLowered = reports.some(
-      ({ id, seconds }) => seconds < (this.#reports.get(id)?.get(self)?.seconds ?? Infinity),
-    )
-    const out = router.begin(VERB.viewsSettled, 0, 0)
-    for (const { id, since, seconds } of reports) {
-      this.#record(id, self, { since, seconds })
-      out.uint32(id)
-      out.uint32(since)
-      out.uint32(seconds)
+    const reports = all.map((view) => {
+      const common = this.#settle(view, backlogOf(view))
+      return { id: view.id, common, later: this.#settleWithoutOne(view, common) }
+    })
+    const isLowered = reports.some(({ id, common }) => common.seconds < (this.#settled.get(id)?.seconds ?? Infinity))
+    const reportTo = (node: NodeId | null, { common, later }: (typeof reports)[number]): Report =>
+      later?.node === node ? later : common
+    const begin = (node: NodeId | null): void => {
+      const out = router.begin(VERB.viewsSettled, 0, 0)
+      for (const report of reports) {
+        const { since, seconds } = reportTo(node, report)
+        out.uint32(report.id)
+        out.uint32(since)
+        out.uint32(seconds)
+      }
+    }
+    for (const report of reports) {
+      this.#settled.set(report.id, report.common)
+      this.#record(report.id, self, reportTo(self, report))
     }
     const peers = [...snapshot.nodes.keys()].filter((node) => node !== self)
-    for (const node of isLowered || peers.length <= MAX_RECIPIENTS ? peers : this.#nextOf(peers)) router.send(node)
+    const behindNodes = reports.flatMap(({ later }) => later?.node ?? [])
+    // A node's later report may have to be lowered too.
+    const apart = peers.filter((node) => behindNodes.includes(node) || this.#behindNodes.includes(node))
+    this.#behindNodes = behindNodes
+    begin(null)
+    for (const node of isLowered || peers.length <= MAX_RECIPIENTS ? peers : this.#nextOf(peers))
+      if (!apart.includes(node)) router.send(node)
+    for (const node of apart) {
+      begin(node)
+      router.send(node)
+    }
   }
 
   #nextOf(peers: readonly NodeId[]): NodeId[] {
@@ -108,11 +142,9 @@ export class ViewProofs {
   }
 
   #settle(view: TableSchema, { rows, inLog, oldestAgeMs, isAgeKnown }: ReturnType<Backlogs>): Report {
-    const { self, metadata, clock, proofs, views } = this.#options
-    const snapshot = metadata.current()
-    const { since } = ownReplicaSet(snapshot, view.keyspace, self)
-    const base = snapshot.schema.tableById(view.view?.baseTable ?? -1)
-    const proven = Math.min(base === null ? 0 : proofs.provenBefore(base), Math.floor(clock.nowMicros() / 1e6))
+    const { self, metadata, clock, views } = this.#options
+    const { since } = ownReplicaSet(metadata.current(), view.keyspace, self)
+    const proven = this.#provenOfBase(view)
     const latest = { since, seconds: proven, atMs: clock.monotonicMs() }
     const waiting = this.#candidates.get(view.id)
     const earlier = waiting?.since === since ? waiting : latest
@@ -124,7 +156,35 @@ export class ViewProofs {
     )
     this.#candidates.set(view.id, delivered === undefined ? earlier : latest)
     // The base table's proof may have been lowered, or may be void.
-    return { since, seconds: Math.min(proven, delivered?.seconds ?? this.settledAt(view, self)) }
+    const last = this.#settled.get(view.id)
+    return { since, seconds: Math.min(proven, delivered?.seconds ?? (last?.since === since ? last.seconds : 0)) }
+  }
+
+  /** Returns null unless a later proof than that of `common` is settled on all replicas but one. */
+  #settleWithoutOne(view: TableSchema, common: Report): ReportFor | null {
+    const { views } = this.#options
+    const { since } = common
+    const proven = this.#provenOfBase(view)
+    const waiting = this.#laterCandidates.get(view.id)
+    this.#laterCandidates.delete(view.id)
+    if (proven <= common.seconds || !isImmediate(view)) return null
+    const latest = { since, seconds: proven, version: views.lastVersion }
+    const earlier = waiting?.since === since ? waiting : latest
+    this.#laterCandidates.set(view.id, earlier)
+    for (const candidate of new Set([latest, earlier])) {
+      const behind = views.replicasBehind(view, candidate.version)
+      if (behind === null || behind.length > 1) continue
+      this.#laterCandidates.set(view.id, latest)
+      const [node] = behind
+      if (node !== undefined) return { node, since, seconds: Math.min(proven, candidate.seconds) }
+    }
+    return null
+  }
+
+  #provenOfBase(view: TableSchema): number {
+    const { metadata, clock, proofs } = this.#options
+    const base = metadata.current().schema.tableById(view.view?.baseTable ?? -1)
+    return Math.min(base === null ? 0 : proofs.provenBefore(base), Math.floor(clock.nowMicros() / 1e6))
   }
 
   #onReport({ from, bytes, at }: Message): void {

@@ -193,6 +193,14 @@ export class ViewManager {
     return nodesLacking(this.#outbox, this.#options.metadata.current(), view, version)
   }
 
+  /** Like `nodesLacking`, but also counts dirty ranges. Returns null if any replica may lack an update. */
+  replicasBehind(view: TableSchema, version: number): Lacking {
+    // Obligations that have not reached the outbox have no versions yet.
+    if (this.#pending(view.view?.baseTable) > this.#outbox.size || this.dirty.hasMoved(view.id)) return null
+    const withMarks = this.dirty.lackingIn(view.id)
+    return withMarks && [...new Set([...withMarks, ...this.nodesLacking(view, version)])]
+  }
+
   /** Returns the nodes that may lack writes which no obligation covers. */
   nodesWithGaps(view: TableSchema): Lacking {
     return this.gaps.of(view) === 0n ? this.dirty.lackingIn(view.id) : null

@@ -152,6 +152,11 @@ export class DirtyRanges {
     return record.moved !== 0n && (record.unmet.get(CONSISTENCY.quorum) ?? 0n) !== 0n ? null : record.lacking
   }
 
+  /** Whether some buckets are dirty because their owners have changed. */
+  hasMoved(view: TableId): boolean {
+    return (this.#views.get(view)?.moved ?? 0n) !== 0n
+  }
+
   /** The views that have at least one dirty bucket. */
   get views(): TableId[] {
     return [...this.#views].filter(([, { dirty }]) => dirty !== 0n).map(([view]) => view)
