@@ -5,7 +5,7 @@
 const RESERVE_RATIO = 0.01
 const MIN_RESERVE_BYTES = 64 << 10
 const MAX_RESERVE_BYTES = 1 << 30
-const PURGE_ROOM_RATIO = 0.02
+const PURGE_ROOM_RATIO = 0.05
 const MAX_PURGE_ROOM_BYTES = 2 * 2 ** 30
 
 export interface DiskSpace {

@@ -25,6 +25,7 @@ const LOADS = {
   "a series with a view": { compaction: WINDOWS, ttl: () => TTL, hasView: true },
   "short and long TTLs": { compaction: WINDOWS, ttl: (at) => (at % 2 === 0 ? HOUR : TTL) },
   "lasting rows among expiring ones": { compaction: TIERS, ttl: (at) => (at % 50 === 0 ? 0 : TTL) },
+  "a series beside overwritten rows": { compaction: TIERS, ttl: (at) => (at % 2 === 0 ? 0 : TTL), isOverwritten: true },
   "lasting rows that are deleted, with a view": {
     compaction: TIERS,
     ttl: (at) => (at % 10 === 0 ? 0 : TTL),
@@ -34,7 +35,7 @@ const LOADS = {
 }
 
 test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full frees itself: %s", async (name) => {
-  const { compaction, ttl, deletedAfter = () => 0, hasView = false } = LOADS[name]
+  const { compaction, ttl, deletedAfter = () => 0, hasView = false, isOverwritten = false } = LOADS[name]
   const log: string[] = []
   const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
@@ -60,8 +61,9 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
       )
     }
     if (deletedAfter(at) > 0) deletions.set(at + deletedAfter(at), [at])
-    await insert(int(at % 20), int(at), int(at % 97), noise(at, ROW_BYTES), int(ttl(at)))
-    if (ttl(at) === 0) lasting.add(at)
+    const key = isOverwritten && ttl(at) === 0 ? at % 40 : at
+    await insert(int(key % 20), int(key), int(at % 97), noise(at, ROW_BYTES), int(ttl(at)))
+    if (ttl(at) === 0) lasting.add(key)
   }
   /** Returns how many writes of the last two hours were refused. */
   const load = async (hours) => {

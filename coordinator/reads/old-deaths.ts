@@ -8,11 +8,12 @@ import { coveringDeletion } from "../../data/range-tombstones.ts"
 import {
   compareCellPositions,
   complexDeletionOf,
-  isLive,
   isLiveCell,
   isLiveMarker,
+  mergeRows,
   shadows,
 } from "../../data/reconcile.ts"
+import type { OpenProof } from "../../data/read-command.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { Cell, Deletion, Marker, RangeTombstone, Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -23,8 +24,15 @@ export interface MissingData {
   readonly deletion: Deletion | null
   /** Disjoint and sorted. */
   readonly tombstones: readonly RangeTombstone[]
-  /** Each with the replica's version of the row, or null if it has none. */
-  readonly rows: readonly { readonly missing: Row; readonly theirs: Row | null }[]
+  readonly rows: readonly MissingRow[]
+}
+
+interface MissingRow {
+  readonly missing: Row
+  /** The replica's version of the row, or null if it has none. */
+  readonly theirs: Row | null
+  /** The versions of all replicas. */
+  versions(): readonly Row[]
 }
 
 /** Leaves out what died before `cutoffSeconds` and hides no value in `theirs`, the replica's version of the partition. */
@@ -55,20 +63,41 @@ export function withoutOldDeaths(
 }
 
 /**
- * Keeps only what may change a row in which the replica has a value. A replica that gets this much has no outdated row,
- * although it still lacks the others.
+ * Keeps only the corrections that the proof needs: the differences in the rows of which the replica has a value that a
+ * covered death hides. Whole differences are sent, so that the replica never shows a part of a write.
  */
 export function onlyCorrections(
   { deletion, tombstones, rows }: MissingData,
   theirs: ResponsePartition | null,
-  cutoffSeconds: number,
+  { limitSeconds, hasViews }: OpenProof,
 ): MissingData {
-  const hasValue = (row: Row | null): boolean => row !== null && isLive(row, cutoffSeconds - 1)
   // A response that was cut may have left out rows with values.
-  if (theirs === null || (theirs.cut === undefined && !decodedRows(theirs).some(hasValue)))
+  if (
+    theirs === null ||
+    (theirs.cut === undefined && decodedRows(theirs).every((row) => countValues(row, limitSeconds) === 0))
+  )
     return { deletion: null, tombstones: [], rows: [] }
-  // Every row of the partition shows the static cells.
-  return { deletion, tombstones, rows: rows.filter((row) => row.missing.isStatic || hasValue(row.theirs)) }
+  const isNeeded = ({ missing, theirs: row, versions }: MissingRow): boolean => {
+    const values = countValues(row, limitSeconds)
+    // The proof of a view needs every outdated row to be gone, and each row shows the static cells.
+    if (hasViews) return values > 0 || missing.isStatic
+    // The merged row is not enough. A newer value in it may have replaced a tombstone that another full replica still needs.
+    const deaths = versions().map((version) => deadPart(version, limitSeconds))
+    return row !== null && countValues(mergeRows([row, ...deaths], null), limitSeconds) < values
+  }
+  return { deletion, tombstones, rows: rows.filter(isNeeded) }
+}
+
+function countValues(row: Row | null, cutoffSeconds: number): number {
+  if (row === null) return 0
+  const cells = row.cells.filter((cell) => isLiveCell(cell, cutoffSeconds - 1))
+  return cells.length + (isLiveMarker(row.marker, cutoffSeconds - 1) ? 1 : 0)
+}
+
+/** The row's deletions, and its cells and marker that had died before the cutoff. */
+function deadPart(row: Row, cutoffSeconds: number): Row {
+  const marker = isLiveMarker(row.marker, cutoffSeconds - 1) ? null : row.marker
+  return { ...row, marker, cells: row.cells.filter((cell) => !isLiveCell(cell, cutoffSeconds - 1)) }
 }
 
 function decodedRows(partition: ResponsePartition | null): Row[] {

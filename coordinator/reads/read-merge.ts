@@ -32,7 +32,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { type MergedPartition, type MergedRow, comparePartitions } from "./merged-partition.ts"
 import { type ReadPosition, boundAfterRow } from "./read-position.ts"
-import { type PartitionRepair, repairsOf } from "./read-repair.ts"
+import { type PartitionRepair, type ReplicaVersion, repairsOf } from "./read-repair.ts"
 import { type ResponsePartition, type ResponseRow, rowClustering } from "./response-reader.ts"
 import { isRowLive } from "./row-liveness.ts"
 
@@ -180,13 +180,16 @@ class Merger {
       rows: [],
       tombstones: disjointRangeTombstones(tombstones, deletion, table.compareClustering),
     }
-    const replicaVersions = versions.map((version) => ({ version, rows: new Map<MergedRow, Row>() }))
+    const replicaVersions = answers.map(({ node }, index): ReplicaVersion => ({
+      node,
+      partition: versions[index] ?? null,
+      rows: new Map(),
+    }))
     this.#mergeRows(versions, merged, end, replicaVersions)
     if (table.kind === "view" || table.options.readRepair === "NONE" || omissions !== undefined) return merged
-    replicaVersions.forEach(({ version, rows }, index) => {
-      const { node } = answers[index] as DecodedResponse
-      for (const mutation of repairsOf(this.#command, merged, node, version, rows)) repairs.push({ node, mutation })
-    })
+    for (const replica of replicaVersions)
+      for (const mutation of repairsOf(this.#command, merged, replica, replicaVersions))
+        repairs.push({ node: replica.node, mutation })
     return merged
   }
 
@@ -195,7 +198,7 @@ class Merger {
     versions: readonly (ResponsePartition | null)[],
     merged: MergedPartition,
     end: Bound | null,
-    replicaVersions: readonly { rows: Map<MergedRow, Row> }[],
+    replicaVersions: readonly ReplicaVersion[],
   ): void {
     const at = versions.map(() => 0)
     const next = versions.map((version) => version?.rows[0] ?? null)

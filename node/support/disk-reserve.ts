@@ -91,11 +91,11 @@ export class DiskReserve {
     }
   }
 
-  /** Like `admit`, for a write that the store has accepted. It may use the room for purging. */
+  /** Like `admit`, for a write that the store has accepted. It leaves half of the room for purging to compactions. */
   admitAccepted(path: string, bytes: number): void {
-    if (!this.#grow()) throw new DiskError("ENOSPC", path, "write")
-    const missingBytes = this.#floor("data") - this.#bytes
-    if (missingBytes > 0 && this.#disk.freeBytes(this.#directory) < missingBytes + bytes)
+    const keptBytes = this.#isFull ? purgeRoomOf(this.sstableBytes) / 2 : 0
+    const neededBytes = this.#floor("data") - this.#bytes + keptBytes
+    if ((neededBytes > 0 && this.#disk.freeBytes(this.#directory) < neededBytes + bytes) || !this.#grow())
       throw new DiskError("ENOSPC", path, "write")
   }
 

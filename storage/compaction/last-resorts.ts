@@ -2,17 +2,18 @@
 // although it writes far less if they are mostly dead. A *last resort* starts without that claim, and gives up if its
 // output does not fit. That costs only time, on a node that accepts no writes anyway.
 //
-// Dead data is tried first. Then each file with deletions is merged with the files in which it may hide rows, because
-// nothing estimates how much that frees. No merge is tried twice within an hour.
+// Dead data is tried first. Then each file with deletions is merged with the files in which it may hide rows, and last the
+// overlapping files of each window, because nothing estimates deleted and overwritten rows. No merge is tried twice within an hour.
 import type { Choice, ChoiceContext, SSTableInfo } from "./choice.ts"
 import type { CompactionOptions } from "./compaction-options.ts"
 import { garbageGoals } from "./garbage.ts"
-import { overlapSearch } from "./overlaps.ts"
+import { connectedSets, overlapSearch } from "./overlaps.ts"
 import { type Goal, nextStep } from "./steps.ts"
+import { windowsOf } from "./time-window.ts"
 
 const RETRY_SECONDS = 3600
 /** Replaces tombstone_compaction_interval. It keeps the output of one last resort from being the input of the next. */
-const MIN_AGE_SECONDS = 600
+const MIN_AGE_SECONDS = 120
 
 /** The last resorts of one table. */
 export class LastResorts {
@@ -36,11 +37,15 @@ export class LastResorts {
 
 function* goals(sstables: readonly SSTableInfo[], options: CompactionOptions, context: ChoiceContext): Generator<Goal> {
   const tombstoneIntervalSeconds = Math.min(options.tombstoneIntervalSeconds, MIN_AGE_SECONDS)
-  yield* garbageGoals(sstables, { ...options, tombstoneIntervalSeconds, windowSeconds: 0 }, context)
+  // The estimate of what overlapping files hold back is cautious, and a file by itself is the most likely to fit.
+  const eager = { ...options, tombstoneIntervalSeconds, windowSeconds: 0, uncheckedTombstoneCompaction: true }
+  yield* garbageGoals(sstables, eager, context)
   const overlapping = overlapSearch(sstables)
   for (const sstable of sstables) {
     if (sstable.tombstones === 0) continue
     const hidden = overlapping(sstable).filter(({ minTimestamp }) => minTimestamp <= sstable.maxTimestamp)
-    if (hidden.length > 1 && hidden.every(({ busy }) => !busy)) yield { reason: "tombstones", sstables: hidden }
+    if (hidden.length > 1) yield { reason: "tombstones", sstables: hidden }
   }
+  for (const set of windowsOf(sstables, options).flatMap(connectedSets))
+    if (set.length > 1) yield { reason: "tombstones", sstables: set }
 }

@@ -146,7 +146,7 @@ export class Flushes {
       if (table.active.isEmpty) continue
       const firstSeen = this.#firstSeen.get(table.active) ?? nowSeconds
       this.#firstSeen.set(table.active, firstSeen)
-      // On a full disk, a flush also frees commit log segments.
+      // On a full disk, a flush also gives back the reserve's room for the memtable.
       const isDue = isDiskFull || this.#holdsBackPurging(table, nowSeconds - firstSeen, Math.floor(nowSeconds))
       if (isDue && this.#queue.length < MAX_FLUSHES_AT_ONCE) this.#flushQuietly(table)
     }
