@@ -20,6 +20,7 @@ export const FIXED_PARTS: readonly FixedPart[] = [
   { name: "all seeds on processes", args: vitest("--project=processes") },
   { name: "the main job with all its data", args: vitest("cluster-tests/local-cluster/main-job.long.test.ts") },
   { name: "a year of steady load", args: vitest("cluster-tests/large-nodes/year.long.test.ts") },
+  { name: "small file systems", args: vitest("cluster-tests/large-nodes/small-file-systems.long.test.ts") },
   { name: "planted bugs under their tests", args: ["cluster-tests/planted/catch-bugs.ts"] },
   {
     name: "planted bugs under the operator workload",
