@@ -1,6 +1,10 @@
 // A year of steady load on three nodes with default settings: an expiring time series, overwritten profiles and a queue,
 // each with a view and an index. The live data stays the same, so every cost must level off.
+//
+// Most of the bytes are in a series with mixed TTLs and deletions, which is read at QUORUM. The nodes flush at different
+// times, and their disks are limited. After each of the EVENTS, that series must return to its level without an operator.
 import { expect, test } from "vitest"
+import { operate } from "../simulated/members.ts"
 import { pass } from "../simulated/purging.ts"
 import { int, memoryInUse, noise, startScaled } from "./scaled-cluster.ts"
 
@@ -15,8 +19,23 @@ const TABLES = {
   queue: "",
 }
 
+const [BULK_ROWS_PER_DAY, BULK_ROW_BYTES, SENSORS] = [20, 20_000, 4]
+/**
+ * What capacity.md allows for the TTL, the default grace and two windows, and three days for the flushes of this test. One
+ * row in seven is deleted.
+ */
+const MAX_BULK_BYTES = (TTL_DAYS + 10 + 2 + 3) * BULK_ROWS_PER_DAY * BULK_ROW_BYTES * (6 / 7)
+/** The first part of the year finds the level, and each of the others has all events. */
+const PERIOD_DAYS = Math.floor(DAYS / 3)
+/** An event lasts from one day of the period to another. It may raise disk use, and make writes fail, up to a third day. */
+const EVENTS = {
+  build: { from: 0, to: 30, levelFrom: 0, writesFrom: 0 },
+  "short outage": { from: 32, to: 35, levelFrom: 40, writesFrom: 32 },
+  "long outage": { from: 45, to: 72, levelFrom: 76, writesFrom: 76 },
+}
+
 test("disk use, files, memory and the cost of reads level off", async () => {
-  const { cluster, cql, prepare, many, nodetool } = await startScaled(3, 128 << 10, {
+  const { cluster, cql, prepare, many, stats } = await startScaled(3, 128 << 10, {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 1 << 20, blockCacheBytes: 1 << 20 },
     configure: () => ({ tokensPerNode: 2 }),
   })
@@ -29,26 +48,73 @@ test("disk use, files, memory and the cost of reads level off", async () => {
     inserts[name] = await prepare(`INSERT INTO ks.${name} (k, at, g, v) VALUES (?, ?, ?, ?)`)
   }
   const remove = await prepare("DELETE FROM ks.queue WHERE k = ? AND at = ?")
+  await cql(`CREATE TABLE ks.bulk (k int, at int, g int, tags set<int>, v blob, PRIMARY KEY (k, at))
+    WITH compaction = {'class': 'TimeWindowCompactionStrategy'}`)
+  const insertBulk = await prepare("INSERT INTO ks.bulk (k, at, g, tags, v) VALUES (?, ?, 0, {1, 2}, ?) USING TTL ?")
+  const removeBulk = await prepare("DELETE FROM ks.bulk WHERE k = ? AND at = ?")
+  const writeBulk = async (at) => {
+    const ttlDays = at % 5 === 0 ? 2 : TTL_DAYS
+    await insertBulk(int(at % SENSORS), int(at), noise(at, BULK_ROW_BYTES), int(ttlDays * 86_400))
+    const old = at - 3 * BULK_ROWS_PER_DAY
+    if (at % 7 === 0) await removeBulk(int((old + 400) % SENSORS), int(old))
+  }
+  const disks = [1, 2, 3].map((node) => cluster.simulation.disk(node))
+  const bulkBytes = () => Math.max(...cluster.running.map(({ node }) => stats("bulk", node).diskBytes))
+  const starts = {
+    // The view does not fit on the disks. Writes give it no rows, so only its build needs space.
+    build: (day) =>
+      cql(`CREATE MATERIALIZED VIEW ks.bulk_view AS SELECT * FROM ks.bulk
+        WHERE k IS NOT NULL AND at < ${day * BULK_ROWS_PER_DAY} AND g IS NOT NULL PRIMARY KEY (g, k, at)`),
+    "short outage": () => cluster.kill(2),
+    "long outage": () => cluster.kill(3),
+  }
+  const ends = {
+    build: () => cql("DROP MATERIALIZED VIEW ks.bulk_view"),
+    "short outage": () => cluster.restart(2),
+    "long outage": () => cluster.restart(3),
+  }
+  let [levelBytes, refusedInOutages] = [0, 0]
   const history = new Map<string, number[]>()
   const note = (name, value) => history.set(name, [...(history.get(name) ?? []), value])
   const sum = (measure) => cluster.running.reduce((total, { store }) => total + measure(store), 0)
 
   for (let [day, next] = [0, 0]; day < DAYS; day++) {
+    const eventDay = day < PERIOD_DAYS ? -1 : day % PERIOD_DAYS
+    const events = Object.entries(EVENTS).filter(() => day < 3 * PERIOD_DAYS)
+    if (day === PERIOD_DAYS) for (const disk of disks) disk.capacityBytes = disk.usedBytes + Math.round(levelBytes / 2)
+    for (const [name, { from, to }] of events) {
+      if (eventDay === from) await starts[name](day)
+      if (eventDay === to) await ends[name]()
+      // The days pass in jumps, which would interrupt the repair after an outage.
+      if (eventDay === from || eventDay === to) await cluster.sleep(eventDay === to ? 600_000 : 30_000)
+    }
+    const isBefore = (end) => events.some(([, event]) => event.from <= eventDay && eventDay < event[end])
+    const unlessFull = (request) =>
+      request.catch((error) => {
+        if (!isBefore("writesFrom")) throw new Error(`day ${day}: ${error.message}`)
+        refusedInOutages++
+      })
     const isHeavy = day % 20 >= 18
     for (let flush = 0; flush < (isHeavy ? 4 : 1); flush++) {
       await many(ROWS_PER_DAY, () => {
         const at = next++
         const value = noise(at, 100)
         const group = int(value.readUInt16BE() % 5000)
-        return Promise.all([
+        const writes = [
           ...["readings", "windows", "queue"].map((name) => inserts[name](int(at % 20), int(at), group, value)),
           inserts.profiles(int(value.readUInt16BE(2) % (5 * ROWS_PER_DAY)), int(0), group, value),
           remove(int(at % 20), int(at - 2 * ROWS_PER_DAY)),
-        ])
+        ]
+        return Promise.all(writes.map(unlessFull))
       })
-      await nodetool("flush")
+      if (flush === 0) await many(BULK_ROWS_PER_DAY, (row) => unlessFull(writeBulk(day * BULK_ROWS_PER_DAY + row)))
+      for (const { node } of cluster.running)
+        if ((day + flush + node) % 3 !== 0) await unlessFull(operate(cluster, node, "flush", { keyspace: "ks" }))
     }
     await pass(cluster, 86_400)
+    for (let k = 0; k < SENSORS; k++) await unlessFull(cql(`SELECT at FROM ks.bulk WHERE k = ${k}`))
+    if (day < PERIOD_DAYS) levelBytes = Math.max(levelBytes, bulkBytes())
+    if (!isBefore("levelFrom")) expect(bulkBytes(), `the series on day ${day}`).toBeLessThan(MAX_BULK_BYTES)
     for (const name of Object.keys(TABLES)) {
       const table = cluster.table("ks", name)
       const stored = {
@@ -68,9 +134,9 @@ test("disk use, files, memory and the cost of reads level off", async () => {
       }
       const examined = () => sum((store) => Object.values(stored).reduce((rows, id) => rows + store.rowsMerged(id), 0))
       const before = examined()
-      await cql(`SELECT * FROM ks.${name} WHERE k = 1 LIMIT 10`)
-      await cql(`SELECT * FROM ks.${name}_view LIMIT 10`)
-      await cql(`SELECT * FROM ks.${name} WHERE g = ${day} LIMIT 10`)
+      await unlessFull(cql(`SELECT * FROM ks.${name} WHERE k = 1 LIMIT 10`))
+      await unlessFull(cql(`SELECT * FROM ks.${name}_view LIMIT 10`))
+      await unlessFull(cql(`SELECT * FROM ks.${name} WHERE g = ${day} LIMIT 10`))
       note(`${name}: rows read`, examined() - before)
     }
     if (day % 10 === 0) {
@@ -84,6 +150,7 @@ test("disk use, files, memory and the cost of reads level off", async () => {
     )
   }
 
+  expect(refusedInOutages, "the long outages fill the disks").toBeGreaterThan(0)
   // A cost that grows in proportion to time would be two thirds higher in the last third than in the second.
   for (const [name, values] of history) {
     const third = Math.floor(values.length / 3)
