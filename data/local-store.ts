@@ -357,6 +357,11 @@ export interface LocalStore extends Scanner {
   /** Throws what `apply` would throw for a write from this source if the disk is known to be full. */
   checkRoom?(source: ApplySource): void
   /**
+   * Returns true if the disk is full, and the view entry counts as applied without being stored. The caller must then
+   * refuse the earlier messages of its sender, and treat `lastPosition` as the entry's position.
+   */
+  skipEntry?(mutation: Buffer): boolean
+  /**
    * Writes buffered commit log records to the operating system, so that they survive a kill of the process. Code that
    * sends acknowledgements must call this first; it is cheap if nothing is buffered. The order within an event loop
    * iteration is: any number of `apply` calls, one `writeOut`, then the socket writes. The store also calls it at the

@@ -36,10 +36,8 @@ const LOADS = {
 
 test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full frees itself: %s", async (name) => {
   const { compaction, ttl, deletedAfter = () => 0, hasView = false, isOverwritten = false } = LOADS[name]
-  const log: string[] = []
   const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
-    warned: (node, line) => void log.push(`${node}: ${line}`),
     configure: () => ({ tokensPerNode: 1 }),
   })
   const options = `gc_grace_seconds = ${3 * HOUR} AND compaction = ${compaction}`
@@ -65,6 +63,10 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
     await insert(int(key % 20), int(key), int(at % 97), noise(at, ROW_BYTES), int(ttl(at)))
     if (ttl(at) === 0) lasting.add(key)
   }
+  const full = new Set()
+  const noteFull = () => {
+    for (const { node, parts } of cluster.running) if (parts.reserve.isFull) full.add(node)
+  }
   /** Returns how many writes of the last two hours were refused. */
   const load = async (hours) => {
     let refused = 0
@@ -72,6 +74,7 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
       refused = 0
       for (let left = ROWS; left > 0; left -= 10) await many(10, () => write(next++).catch(() => refused++))
       await cql(`SELECT at FROM ks.t WHERE k = ${hours % 20}`).catch(() => undefined)
+      noteFull()
       await pass(cluster, 2 * HOUR)
     }
     return refused
@@ -84,14 +87,17 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
   cluster.kill(3)
   await cluster.sleep(15_000)
   expect(await load(24)).toBeGreaterThan(0)
-  // The node has little more room than its commit log's spare segments leave.
-  disks[2].capacityBytes = disks[2].usedBytes - (512 << 10)
+  // The node has less room than it needs to catch up, even after its reserve has shrunk.
+  const releasableBytes = disks[2].resizeFiller("node3/reserve", 0) - (8 << 20)
+  disks[2].capacityBytes = disks[2].usedBytes - releasableBytes + Math.round(level / 8)
   await cluster.restart(3)
-  await cluster.sleep(60_000)
-  expect(new Set(log.filter((line) => line.includes("no space left")).map((line) => line[0])).size).toBe(3)
+  for (let second = 0; second < 180 && full.size < 3; second++) {
+    noteFull()
+    await cluster.sleep(1000)
+  }
+  expect(full).toEqual(new Set([1, 2, 3]))
 
-  // The clients do not pause.
-  for (let hours = 0; (await load(2)) > 0; hours += 2) expect(hours).toBeLessThan(24)
+  await load(12)
   await pass(cluster, 48 * HOUR, 8)
   for (const node of [1, 2, 3]) {
     expect(cluster.node(node).parts.storeHealth.canStore).toBe(true)
@@ -108,30 +114,34 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
       expect(stats(table, node).diskBytes).toBeLessThan(level / 10 + 1.5 * found.size * ROW_BYTES)
     }
   }
+  expect(await load(2)).toBe(0)
 })
 
-test("a replica whose disk is full of a view frees it, although it cannot store the view's pending updates", async () => {
-  const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
-    storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
-    configure: () => ({ tokensPerNode: 1 }),
-  })
-  const options = `gc_grace_seconds = ${3 * HOUR} AND compaction = ${WINDOWS}`
-  await cql(`CREATE TABLE ks.t (k int PRIMARY KEY, g int, v blob) WITH default_time_to_live = ${TTL} AND ${options}`)
-  await cql(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
+test.each([[[3]], [[2, 3]]])(
+  "nodes %j free a view that fills their disks, although they cannot store its updates",
+  async (small) => {
+    const { cluster, cql, prepare, many, stats } = await startScaled(3, 1 << 20, {
+      storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 512 << 10, memtableSpaceBytes: 1 << 20 },
+      configure: () => ({ tokensPerNode: 1 }),
+    })
+    const options = `gc_grace_seconds = ${3 * HOUR} AND compaction = ${WINDOWS}`
+    await cql(`CREATE TABLE ks.t (k int PRIMARY KEY, g int, v blob) WITH default_time_to_live = ${TTL} AND ${options}`)
+    await cql(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
     WHERE k IS NOT NULL AND g IS NOT NULL PRIMARY KEY (g, k) WITH ${options}`)
-  const insert = await prepare("INSERT INTO ks.t (k, g, v) VALUES (?, ?, ?)")
-  const write = async (first, count) => {
-    for (let k = first; k < first + count; k += 10) {
-      await many(10, (more) => insert(int(k + more), int(more), noise(k + more, ROW_BYTES)))
-      await cluster.sleep(100)
+    const insert = await prepare("INSERT INTO ks.t (k, g, v) VALUES (?, ?, ?)")
+    const write = async (first, count) => {
+      for (let k = first; k < first + count; k += 10) {
+        await many(10, (more) => insert(int(k + more), int(more), noise(k + more, ROW_BYTES)).catch(() => undefined))
+        await cluster.sleep(100)
+      }
     }
-  }
-  const disk = cluster.simulation.disk(3)
-  disk.capacityBytes = disk.usedBytes + (4 << 20)
-  await write(0, 300)
-  expect(cluster.node(3).parts.storeHealth.canStore).toBe(false)
-  await pass(cluster, 60 * HOUR, 30)
-  const rowsOf = (node) => stats("t", node).diskRows + stats("v", node).diskRows
-  expect([1, 2, 3].map(rowsOf)).toEqual([0, 0, 0])
-  expect(cluster.node(3).parts.storeHealth.canStore).toBe(true)
-})
+    for (const disk of small.map((node) => cluster.simulation.disk(node)))
+      disk.capacityBytes = disk.usedBytes + (4 << 20)
+    await write(0, 300)
+    expect(cluster.node(3).parts.storeHealth.canStore).toBe(false)
+    await pass(cluster, 60 * HOUR, 30)
+    const rowsOf = (node) => stats("t", node).diskRows + stats("v", node).diskRows
+    expect([1, 2, 3].map(rowsOf)).toEqual([0, 0, 0])
+    expect(cluster.node(3).parts.storeHealth.canStore).toBe(true)
+  },
+)

@@ -57,6 +57,12 @@ interface ReportFor extends Report {
   readonly node: NodeId
 }
 
+interface Later {
+  /** A proof that is not settled on enough replicas yet, with the outbox version of its time. */
+  readonly waiting: Report & { readonly version: number }
+  readonly report: ReportFor | null
+}
+
 export class ViewProofs {
   readonly #options: ViewProofsOptions
   /** The latest reports by view and by node, including this node's. */
@@ -64,8 +70,8 @@ export class ViewProofs {
   /** This node's last report to the others. */
   readonly #settled = new Map<TableId, Report>()
   readonly #candidates = new Map<TableId, Candidate>()
-  /** For the views whose candidate waits: a later proof, with the outbox version of its time. */
-  readonly #laterCandidates = new Map<TableId, Report & { readonly version: number }>()
+  /** For the views whose candidate waits. */
+  readonly #later = new Map<TableId, Later>()
   /** The nodes whose last report was later than that of the others. */
   #behindNodes: readonly NodeId[] = []
   #reportedAtMs = -Infinity
@@ -99,7 +105,7 @@ export class ViewProofs {
     const isRepaired = all.some(({ view }) => proofs.provenAtMs(view?.baseTable ?? -1) >= this.#reportedAtMs)
     if (!isRepaired && clock.monotonicMs() - this.#reportedAtMs < REPORT_EVERY_MS) return
     this.#reportedAtMs = clock.monotonicMs()
-    for (const byView of [this.#reports, this.#settled, this.#candidates, this.#laterCandidates])
+    for (const byView of [this.#reports, this.#settled, this.#candidates, this.#later])
       for (const id of byView.keys()) if (snapshot.schema.tableById(id) === null) byView.delete(id)
     if (all.length === 0 || snapshot.nodes.size < 2 || !supports(metadata, "purgeProof")) return
     const backlogOf = views.backlogs()
@@ -165,20 +171,20 @@ export class ViewProofs {
     const { views } = this.#options
     const { since } = common
     const proven = this.#provenOfBase(view)
-    const waiting = this.#laterCandidates.get(view.id)
-    this.#laterCandidates.delete(view.id)
+    const last = this.#later.get(view.id)
+    this.#later.delete(view.id)
     if (proven <= common.seconds || !isImmediate(view)) return null
     const latest = { since, seconds: proven, version: views.lastVersion }
-    const earlier = waiting?.since === since ? waiting : latest
-    this.#laterCandidates.set(view.id, earlier)
-    for (const candidate of new Set([latest, earlier])) {
+    let { waiting, report }: Later = last?.waiting.since === since ? last : { waiting: latest, report: null }
+    for (const candidate of new Set([waiting, latest])) {
       const behind = views.replicasBehind(view, candidate.version)
-      if (behind === null || behind.length > 1) continue
-      this.#laterCandidates.set(view.id, latest)
-      const [node] = behind
-      if (node !== undefined) return { node, since, seconds: Math.min(proven, candidate.seconds) }
+      if (behind === null || behind.length > 1) break
+      waiting = latest
+      if (behind[0] !== undefined) report = { node: behind[0], since, seconds: candidate.seconds }
     }
-    return null
+    report &&= { ...report, seconds: Math.min(proven, report.seconds) }
+    this.#later.set(view.id, { waiting, report })
+    return report !== null && report.seconds > common.seconds ? report : null
   }
 
   #provenOfBase(view: TableSchema): number {

@@ -130,6 +130,10 @@ export class TimedStore implements LocalStore {
     this.#store.checkRoom?.(source)
   }
 
+  skipEntry(mutation: Buffer): boolean {
+    return this.#store.skipEntry?.(mutation) === true
+  }
+
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, timeoutMs: number): MaybePromise<LogPosition> {
     if (this.sample !== null) for (const table of tablesOf(bytes)) this.sample(table, mutationKey(bytes), true)
     const histogram = this.#of(firstTable(bytes)).written(bytes)

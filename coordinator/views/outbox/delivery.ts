@@ -31,7 +31,8 @@
 //   (docs/internals/views.md, section 8);
 // - belong to a view that is being truncated, predate a fence (`refuseBuiltUntil`), or cannot be applied by its store.
 //
-// Entries of a dropped view are acknowledged without being applied.
+// Entries of a dropped view are acknowledged without being applied, and so are needless entries on a full disk
+// (storage/apply/needless-entries.ts).
 //
 // Versions: this is version 2. Version 1 acknowledged entries one by one, and was never released.
 //
@@ -77,6 +78,10 @@ export interface ViewMessengerOptions {
   readonly onAck: (target: number, batch: number, refused: readonly number[]) => void
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
+}
+
+interface BatchOrigin extends Pick<BatchHeader, "entries" | "epoch" | "builtAtMicros"> {
+  readonly from: number
 }
 
 /** Sends batches of view entries and their acknowledgements, and applies the batches that this node receives. */
@@ -132,8 +137,12 @@ export class ViewMessenger implements Delivery {
     const { router, incarnation, onAck } = this.#options
     if (batch.target === router.self) {
       // Local batches are validated too, because the metadata may have changed while the batch waited for the log sync.
-      const accepts = this.#acceptance(router.self, batch.epoch, batch.builtAtMicros)
-      this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => onAck(router.self, batch.number, refused))
+      this.#applyAll(
+        bytes,
+        0,
+        { from: router.self, entries: batch.entries, epoch: batch.epoch, builtAtMicros: batch.builtAtMicros },
+        (refused) => onAck(router.self, batch.number, refused),
+      )
       return
     }
     assert(batch.entries <= 0xffff, "a batch's count of entries fits its field")
@@ -164,7 +173,7 @@ export class ViewMessenger implements Delivery {
     const epoch = reader.uint32("epoch")
     const builtAtMicros = toNumber(reader.int32("builtAt"), reader.uint32("builtAt"))
     const batch = reader.uint32("batch")
-    this.#applyAll(bytes, reader.at, entries, this.#acceptance(from, epoch, builtAtMicros), (refused) => {
+    this.#applyAll(bytes, reader.at, { from, entries, epoch, builtAtMicros }, (refused) => {
       trace?.end()
       this.#sendAck(from, incarnation, batch, refused)
     })
@@ -188,10 +197,10 @@ export class ViewMessenger implements Delivery {
   #applyAll(
     bytes: Buffer,
     at: number,
-    entries: number,
-    accepts: (mutation: Buffer) => boolean,
+    { from: sender, entries, epoch, builtAtMicros }: BatchOrigin,
     done: (refused: readonly number[]) => void,
   ): void {
+    const accepts = this.#acceptance(sender, epoch, builtAtMicros)
     const store = this.#options.store()
     const { schema } = this.#options.metadata.current()
     const arrival = new ReceivedBatch(store, done)
@@ -204,24 +213,29 @@ export class ViewMessenger implements Delivery {
       from = end
       if (!accepts(mutation)) arrival.refused(index)
       // An entry of a dropped view is skipped, and counts as delivered.
-      else if (schema.tableById(viewIdOf(mutation)) !== null) this.#apply(store, mutation, index, arrival)
+      else if (schema.tableById(viewIdOf(mutation)) !== null && this.#apply(store, mutation, index, arrival))
+        this.refuseBuiltUntil(sender, builtAtMicros)
     }
     arrival.end()
   }
 
-  #apply(store: LocalStore, mutation: Buffer, index: number, arrival: ReceivedBatch): void {
+  /** Returns true if the store has skipped the entry. */
+  #apply(store: LocalStore, mutation: Buffer, index: number, arrival: ReceivedBatch): boolean {
     let applied: MaybePromise<LogPosition>
     try {
+      if (store.skipEntry?.(mutation) === true) {
+        arrival.applied(store.lastPosition())
+        return true
+      }
       applied = store.apply(mutation, "view", null)
     } catch (error) {
       this.#failed(error)
       arrival.refused(index)
-      return
+      return false
     }
     if (!isPromise(applied)) arrival.applied(applied)
-    else {
-      arrival.later(applied, index, (error) => this.#failed(error))
-    }
+    else arrival.later(applied, index, (error) => this.#failed(error))
+    return false
   }
 
   /**
@@ -232,7 +246,8 @@ export class ViewMessenger implements Delivery {
     const kind = kindOfError(error)
     if (kind === "sharedState") throw error
     if (kind === "request") this.#options.reportBug(error, "an entry of a view")
-    else this.#options.log(`View entry not applied: ${String(error)}`)
+    // The store itself reports a full disk.
+    else if ((error as Error).name !== "DiskFullError") this.#options.log(`View entry not applied: ${String(error)}`)
   }
 
   #sendAck(to: number, incarnation: number, batch: number, refused: readonly number[]): void {
