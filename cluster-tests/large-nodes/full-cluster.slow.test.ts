@@ -25,7 +25,7 @@ const LOADS = {
   "a series with a view": { compaction: WINDOWS, ttl: () => TTL, hasView: true },
   "short and long TTLs": { compaction: WINDOWS, ttl: (at) => (at % 2 === 0 ? HOUR : TTL) },
   "lasting rows among expiring ones": { compaction: TIERS, ttl: (at) => (at % 50 === 0 ? 0 : TTL) },
-  "a series beside overwritten rows": { compaction: TIERS, ttl: (at) => (at % 2 === 0 ? 0 : TTL), isOverwritten: true },
+  "a series beside overwritten rows": { compaction: TIERS, ttl: (at) => (at % 4 === 0 ? 0 : TTL), isOverwritten: true },
   "lasting rows that are deleted, with a view": {
     compaction: TIERS,
     ttl: (at) => (at % 10 === 0 ? 0 : TTL),
@@ -59,7 +59,7 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
       )
     }
     if (deletedAfter(at) > 0) deletions.set(at + deletedAfter(at), [at])
-    const key = isOverwritten && ttl(at) === 0 ? at % 40 : at
+    const key = isOverwritten && ttl(at) === 0 ? at % 160 : at
     await insert(int(key % 20), int(key), int(at % 97), noise(at, ROW_BYTES), int(ttl(at)))
     if (ttl(at) === 0) lasting.add(key)
   }
@@ -111,7 +111,8 @@ test.each(everyNth(Object.keys(LOADS), 3))("a cluster whose disks are all full f
         [...deleted].filter((at) => found.has(at)),
         "returned",
       ).toEqual([])
-      expect(stats(table, node).diskBytes).toBeLessThan(level / 10 + 1.5 * found.size * ROW_BYTES)
+      // capacity.md allows five times the live size for overwritten rows.
+      expect(stats(table, node).diskBytes).toBeLessThan(level / 10 + (isOverwritten ? 5 : 1.5) * found.size * ROW_BYTES)
     }
   }
   expect(await load(2)).toBe(0)

@@ -25,9 +25,9 @@ const MAX_PARKED_PER_TURN = 1000
  * other's log sync.
  */
 const MAX_IN_FLIGHT_ENTRIES = 8192
-/** A replica with a full disk is offered this many of its entries at a time, because it may not need to store them. */
-const MAX_OFFERED = 20_000
-const OFFER_EVERY_MS = 60_000
+/** A replica with a full disk is sent this many of its entries at a time, because it may not need to store them. */
+const MAX_PROBES = 20_000
+const PROBE_EVERY_MS = 60_000
 /** The `#ready` array is compacted once this many of its elements have been consumed. */
 const MAX_TAKEN = 10_000
 
@@ -53,7 +53,7 @@ export class OutboxDispatcher {
   #firstReady = 0
   #pumpIsSet = false
   readonly #queues = new Map<number, TargetQueue>()
-  #offeredAtMs = -Infinity
+  #probedAtMs = -Infinity
   #stopped = false
 
   constructor(options: DispatcherOptions, events: DispatcherEvents) {
@@ -109,11 +109,11 @@ export class OutboxDispatcher {
   /** Requeues the entries that timed out or were rejected. */
   requeue(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    const isOfferDue = nowMs - this.#offeredAtMs >= OFFER_EVERY_MS
-    if (isOfferDue) this.#offeredAtMs = nowMs
+    const isProbeDue = nowMs - this.#probedAtMs >= PROBE_EVERY_MS
+    if (isProbeDue) this.#probedAtMs = nowMs
     for (const queue of this.#queues.values()) {
       queue.readmit()
-      if (isOfferDue) queue.offersLeft = this.#isAlive(queue.target) ? Math.min(queue.length, MAX_OFFERED) : 0
+      if (isProbeDue) queue.probesLeft = this.#isAlive(queue.target) ? Math.min(queue.length, MAX_PROBES) : 0
       for (const { obligations, versions, target } of queue.expire(nowMs - RESEND_AFTER_MS, nowMs - FORGET_AFTER_MS)) {
         for (let index = 0; index < obligations.length; index++) {
           const obligation = obligations[index] as Obligation
@@ -205,8 +205,8 @@ export class OutboxDispatcher {
       this.#firstReady = 0
     }
     for (const queue of this.#queues.values()) {
-      while (left > 0 && (this.#canSend(queue) || (queue.offersLeft > 0 && queue.hasRoom))) {
-        queue.offersLeft = Math.max(0, queue.offersLeft - 1)
+      while (left > 0 && (this.#canSend(queue) || (queue.probesLeft > 0 && queue.hasRoom))) {
+        queue.probesLeft = Math.max(0, queue.probesLeft - 1)
         const obligation = queue.take()
         if (obligation === null) break
         if (!obligation.isPendingFor(queue.target)) continue

@@ -22,7 +22,7 @@ export class TargetQueue {
   /** The open batch, to which entries are added until it is sealed. */
   gathering: OutboxBatch | null = null
   /** How many more entries are sent although the replica cannot store writes. */
-  offersLeft = 0
+  probesLeft = 0
   readonly #window: number
   /**
    * A FIFO queue whose live part starts at `#first`. It may contain obligations that have ended. It is an array because
