@@ -207,10 +207,11 @@ export class BatchLog {
     )
     if (live.length === 0) return [view.self]
     const well = live.filter(({ node }) => !view.isAiling(node))
-    // This node stands in for an ailing one, so that the batch still has two copies if a peer is well.
-    if (well.length < Math.min(live.length, COPIES) && view.canStore(view.self))
-      return [...well.map(({ node }) => node), view.self]
-    const others = well.length > 0 ? well : live
+    const storing = live.filter(({ node }) => view.canStore(node))
+    // This node stands in for an ailing one. It keeps the only copy only if no peer can store one.
+    const standsIn = well.length > 0 ? well.length < Math.min(live.length, COPIES) : storing.length === 0
+    if (standsIn && view.canStore(view.self)) return [...well.map(({ node }) => node), view.self]
+    const others = [well, storing].find(({ length }) => length > 0) ?? live
     const shift = this.#deps.random.below(others.length)
     const rotated = [...others.slice(shift), ...others.slice(0, shift)]
     const elsewhere = rotated.filter(({ rack }) => rack !== own?.rack)
