@@ -3,8 +3,8 @@
 // tombstone hides it. Late writes are accepted, and their tokens are remembered until the view scrub (the background
 // repair of views) has compared base table and views there (docs/internals/purging.md).
 //
-// Only tables with views are tracked. Dead data is left out where it is hidden in table and view alike, because read repair
-// often writes it back to a replica that has purged it first.
+// Only tables with views are tracked. Dead data is left out where it is hidden in table and view alike, because a repair
+// may write it back to a replica that has purged it first.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
