@@ -358,9 +358,10 @@ export interface LocalStore extends Scanner {
   checkRoom?(source: ApplySource): void
   /**
    * Returns true if the disk is full, and the view entry counts as applied without being stored. The caller must then
-   * refuse the earlier messages of its sender, and treat `lastPosition` as the entry's position.
+   * refuse the earlier messages of its sender, and treat `lastPosition` as the entry's position. `cutoffSeconds` is the
+   * sender's `StoreEvents.purgeableBefore` for the base table.
    */
-  skipEntry?(mutation: Buffer): boolean
+  skipEntry?(mutation: Buffer, cutoffSeconds: number): boolean
   /**
    * Writes buffered commit log records to the operating system, so that they survive a kill of the process. Code that
    * sends acknowledgements must call this first; it is cheap if nothing is buffered. The order within an event loop

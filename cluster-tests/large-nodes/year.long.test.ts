@@ -34,7 +34,7 @@ const EVENTS = {
   "long outage": { from: 45, to: 72, levelFrom: 76, writesFrom: 76 },
 }
 
-test("disk use, files, memory and the cost of reads level off", async () => {
+test("disk use, files, memory and the cost of reads level off", { timeout: 3_600_000 }, async () => {
   const { cluster, cql, prepare, many, stats } = await startScaled(3, 128 << 10, {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 1 << 20, blockCacheBytes: 1 << 20 },
     configure: () => ({ tokensPerNode: 2 }),

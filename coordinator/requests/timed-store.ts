@@ -130,8 +130,8 @@ export class TimedStore implements LocalStore {
     this.#store.checkRoom?.(source)
   }
 
-  skipEntry(mutation: Buffer): boolean {
-    return this.#store.skipEntry?.(mutation) === true
+  skipEntry(mutation: Buffer, cutoffSeconds: number): boolean {
+    return this.#store.skipEntry?.(mutation, cutoffSeconds) === true
   }
 
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, timeoutMs: number): MaybePromise<LogPosition> {

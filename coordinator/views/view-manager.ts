@@ -65,6 +65,8 @@ export interface ViewManagerOptions {
    * which are token ranges marked for a later repair.
    */
   readonly maxSegments: number
+  /** See StoreEvents.purgeableBefore. */
+  readonly purgeableBefore?: (table: TableId) => number
   readonly dirtyFile: StateFile
   readonly buildFile: StateFile
   readonly indexFile: StateFile

@@ -60,7 +60,7 @@ export async function wireStorage(
     cluster,
     { rateLimiter, totals },
     () => local,
-    () => purging.clockJumps.lagSeconds,
+    () => purging,
   )
   const repairRecords = new RepairRecords({
     self,
@@ -179,7 +179,7 @@ function wireViewManager(
   cluster: ClusterParts,
   { rateLimiter, totals }: Pick<StorageParts, "rateLimiter" | "totals">,
   store: () => LocalStore,
-  clockLagSeconds: () => number,
+  purging: () => PurgingParts,
 ): ViewManager {
   const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
   const { ports, config, log, identity, bugs } = base
@@ -202,7 +202,8 @@ function wireViewManager(
     truncationBarrier,
     waiting,
     store,
-    clockLagSeconds,
+    clockLagSeconds: () => purging().clockJumps.lagSeconds,
+    purgeableBefore: (table) => purging().policy.purgeableBefore(table),
     log: (line) => log.info(line),
     reportBug: bugs.report,
     sizes: base.sizes,

@@ -1,27 +1,31 @@
 // Finds the view entries that a full disk need not store. A view purges only after its updates are delivered, so replicas
 // that are full of its expired entries could otherwise wait for each other for ever.
 //
-// An entry is needless if the stored version already has all of it, or if both had died before the base table's purge
-// cutoff. Skipping it is then like storing and purging it. The caller must refuse the older messages of its sender, which
+// An entry is needless if the stored version already has all of it, or if both had died before the sender's purge cutoff
+// for the base table. Skipping it is then like storing and purging it. The caller must refuse the older messages of its sender, which
 // the entry would have superseded (rule F3 in docs/internals/views.md).
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink, StoreEvents } from "../../data/local-store.ts"
 import { mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "../../data/mutation.ts"
-import { intervalOf } from "../../data/null-entry.ts"
-import { purgeRow } from "../../data/purge-row.ts"
+import { purgeEntry } from "../../data/purge-row.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { FLAG, decodeRow, itemFlags, rowBytes } from "../../data/row-format.ts"
 import type { Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { mergeEntries } from "../../data/view-entry.ts"
-import { viewShape } from "../../data/view-shape.ts"
+import { isWitnessed, mergeEntries } from "../../data/view-entry.ts"
 import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
 type Read = (command: ReadCommand, sink: RowSink) => MaybePromise<void>
 
 /** REQUIRES: the mutation is valid, and updates only this view. */
-export function isNeedlessEntry(mutation: Buffer, view: TableStore, events: StoreEvents, read: Read): boolean {
+export function isNeedlessEntry(
+  mutation: Buffer,
+  view: TableStore,
+  cutoffSeconds: number,
+  events: StoreEvents,
+  read: Read,
+): boolean {
   const { schema } = view
   // These may still bring older versions of the entry.
   if (view.damage.isMarked || view.activeStreams > 0 || view.buildFences.size > 0) return false
@@ -30,8 +34,7 @@ export function isNeedlessEntry(mutation: Buffer, view: TableStore, events: Stor
   if (entry === null || stored === null) return false
   if (stored.some((one) => rowBytes(mergeEntries(schema, [one, entry])).equals(rowBytes(one)))) return true
   // A refreshed view is read as of an earlier time.
-  if (schema.view === null || (events.refreshedAt?.(schema) ?? null) !== null) return false
-  const cutoffSeconds = events.purgeableBefore?.(schema.view.baseTable) ?? 0
+  if ((events.refreshedAt?.(schema) ?? null) !== null) return false
   return [entry, ...stored].every((one) => isDeadBefore(schema, one, cutoffSeconds))
 }
 
@@ -74,10 +77,10 @@ function storedVersions(table: TableSchema, mutation: Buffer, { clustering }: Ro
 }
 
 function isDeadBefore(view: TableSchema, entry: Row, cutoffSeconds: number): boolean {
-  const shape = viewShape(view)
-  // A null entry can be visible because its cells have expired.
-  if (intervalOf(shape, entry) !== null) return false
-  const data = { ...entry, cells: entry.cells.filter(({ column }) => column !== shape.witness) }
   const canPurge = (_high: number, _low: number, second: number): boolean => second < cutoffSeconds
-  return purgeRow(data, { canPurge, shadowsNothing: () => true, purgesRetractions: false }) === null
+  // A null entry is purged like a retraction once its interval has ended. Other retractions may have live cells.
+  return (
+    purgeEntry(view, entry, { canPurge, shadowsNothing: () => true, purgesRetractions: isWitnessed(view, entry) }) ===
+    null
+  )
 }

@@ -34,6 +34,7 @@ class Peer {
   wire: { readonly to: number; readonly bytes: Buffer }[] = []
   /** Resolved by the test when the node has caught up. */
   waiting: PromiseWithResolvers<void> | null = null
+  readonly fullNodes = new Set<number>()
   readonly messenger: ViewMessenger
   #handlers: NetworkHandlers | null = null
 
@@ -59,6 +60,8 @@ class Peer {
       incarnation,
       router,
       store: () => this.store,
+      liveness: { isAlive: () => true, canStore: (node) => !this.fullNodes.has(node) },
+      purgeableBefore: () => 1000 * self,
       metadata,
       clock,
       log: (line) => this.lines.push(line),
@@ -126,6 +129,20 @@ class Setting {
 const TWO_ROWS = [baseRow("q", 5, { a: "x", b: "1" }), baseRow("q", 6, { a: "x", b: "2" })]
 
 describe("a message", () => {
+  test("to a full replica is skipped by the sender's cutoff, and then fences the sender's earlier messages", async () => {
+    const setting = new Setting()
+    const cutoffs: number[] = []
+    Object.assign(setting.two.store, { skipEntry: (_, cutoffSeconds) => cutoffs.push(cutoffSeconds) > 0 })
+    const earlier = setting.one.batch(2, 10)
+    setting.one.fullNodes.add(2)
+    setting.one.send(2, 11)
+    await setting.exchange()
+    setting.one.transmit(earlier)
+    await setting.exchange()
+    expect(cutoffs).toEqual([1000])
+    expect(setting.one.answered).toEqual(["2:11", "2:10 but 0"])
+  })
+
   test("4.2: is acknowledged when the receiver's own records are durable", async () => {
     const setting = new Setting()
     setting.one.send(2, 11, TWO_ROWS)

@@ -11,6 +11,8 @@
 //   12      i64  builtAt        when the first entry was built, in microseconds on the sender's clock
 //   20      u32  batch          the sender's batch number, echoed in the ack
 //   24      mutations           one per entry, each with one view row (mutation.ts)
+//   then    u32  cutoff         only with the envelope's flag 1, for a replica that cannot store: the sender may purge what
+//                               died before this second from the base tables. Releases before 0.8.0 ignore it.
 //
 // VERB.viewAck: the acknowledgement of one batch
 //   0       u8   version        2
@@ -37,25 +39,27 @@
 // Versions: this is version 2. Version 1 acknowledged entries one by one, and was never released.
 //
 // Drawback: one slow entry delays the acknowledgement of its whole batch.
+import { minOf } from "../../../data/arrays.ts"
 import { ByteReader, CorruptionError, readUint32 } from "../../../data/bytes.ts"
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
+import type { TableId } from "../../../data/schema.ts"
 import { highOf, lowOf, toNumber } from "../../../data/timestamp.ts"
 import { VIEW_MESSAGE_MAX_AGE_MS } from "../../../data/view-message-age.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { LANE } from "../../../runtime/network.ts"
 import { type Buffer, type MaybePromise, isPromise, assert } from "../../../runtime/pure.ts"
-import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { afterCatchUp } from "../../requests/catch-up.ts"
 import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
-import type { TracePart } from "../../requests/trace.ts"
 import type { WaitingRequests } from "../../requests/waiting-requests.ts"
 import type { Delivery } from "./outbox-sender.ts"
 import { type BatchHeader, RESEND_AFTER_MS } from "./outbox-batch.ts"
 
 const VERSION = 2
+const HAS_CUTOFF = 1
 const METADATA_WAIT_MS = 5000
 /**
  * The offsets of the partition key's size and of the key within a mutation (mutation.ts). The first update follows the
@@ -72,6 +76,9 @@ export interface ViewMessengerOptions {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly clock: Clock
+  readonly liveness?: Liveness
+  /** See StoreEvents.purgeableBefore. */
+  readonly purgeableBefore?: (table: TableId) => number
   readonly truncationBarrier: TruncationBarrier
   readonly waiting: WaitingRequests
   /** Called when `target` acknowledges a batch. `refused` holds the indexes of the entries that it rejected. */
@@ -82,6 +89,8 @@ export interface ViewMessengerOptions {
 
 interface BatchOrigin extends Pick<BatchHeader, "entries" | "epoch" | "builtAtMicros"> {
   readonly from: number
+  /** Null unless the sender knows that this node cannot store. */
+  readonly cutoffSeconds: number | null
 }
 
 /** Sends batches of view entries and their acknowledgements, and applies the batches that this node receives. */
@@ -134,19 +143,26 @@ export class ViewMessenger implements Delivery {
   }
 
   #transmit(batch: BatchHeader, bytes: Buffer): void {
-    const { router, incarnation, onAck } = this.#options
+    const { router, incarnation, onAck, liveness } = this.#options
+    const cutoffSeconds = liveness?.canStore?.(batch.target) === false ? this.#cutoffOf(bytes) : null
     if (batch.target === router.self) {
       // Local batches are validated too, because the metadata may have changed while the batch waited for the log sync.
       this.#applyAll(
         bytes,
         0,
-        { from: router.self, entries: batch.entries, epoch: batch.epoch, builtAtMicros: batch.builtAtMicros },
+        {
+          from: router.self,
+          entries: batch.entries,
+          epoch: batch.epoch,
+          builtAtMicros: batch.builtAtMicros,
+          cutoffSeconds,
+        },
         (refused) => onAck(router.self, batch.number, refused),
       )
       return
     }
     assert(batch.entries <= 0xffff, "a batch's count of entries fits its field")
-    const out = router.begin(VERB.view, 0, 0, RESEND_AFTER_MS)
+    const out = router.begin(VERB.view, cutoffSeconds === null ? 0 : HAS_CUTOFF, 0, RESEND_AFTER_MS)
     out.uint8(VERSION)
     out.uint8(0)
     out.uint16(batch.entries)
@@ -155,15 +171,25 @@ export class ViewMessenger implements Delivery {
     out.timestamp(highOf(batch.builtAtMicros), lowOf(batch.builtAtMicros))
     out.uint32(batch.number)
     out.copy(bytes, 0, bytes.length)
+    if (cutoffSeconds !== null) out.uint32(cutoffSeconds)
     router.send(batch.target, LANE.data)
   }
 
-  #receive({ from, bytes, at, trace }: Message): void {
-    if (trace === null) this.#applyMessage(from, bytes, at, null)
-    else this.#options.router.tracing.run(trace, () => this.#applyMessage(from, bytes, at, trace))
+  /** Only the sender's proof covers the base rows of its entries. The receiver may not be a replica of them. */
+  #cutoffOf(entries: Buffer): number {
+    const { metadata, purgeableBefore } = this.#options
+    const views = new Set<TableId>()
+    for (let at = 0; at < entries.length; at += readUint32(entries, at)) views.add(viewIdOf(entries.subarray(at)))
+    const bases = [...views].map((id) => metadata.current().schema.tableById(id)?.view?.baseTable)
+    return minOf(bases.map((base) => (base === undefined ? 0 : (purgeableBefore?.(base) ?? 0))))
   }
 
-  #applyMessage(from: number, bytes: Buffer, at: number, trace: TracePart | null): void {
+  #receive(message: Message): void {
+    if (message.trace === null) this.#applyMessage(message)
+    else this.#options.router.tracing.run(message.trace, () => this.#applyMessage(message))
+  }
+
+  #applyMessage({ from, flags, bytes, at, trace }: Message): void {
     const reader = new ByteReader(bytes, at)
     if (reader.uint8("view message version") !== VERSION)
       throw new CorruptionError(`expected view message version ${VERSION}`, at)
@@ -173,7 +199,8 @@ export class ViewMessenger implements Delivery {
     const epoch = reader.uint32("epoch")
     const builtAtMicros = toNumber(reader.int32("builtAt"), reader.uint32("builtAt"))
     const batch = reader.uint32("batch")
-    this.#applyAll(bytes, reader.at, { from, entries, epoch, builtAtMicros }, (refused) => {
+    const cutoffSeconds = (flags & HAS_CUTOFF) === 0 ? null : readUint32(bytes, bytes.length - 4)
+    this.#applyAll(bytes, reader.at, { from, entries, epoch, builtAtMicros, cutoffSeconds }, (refused) => {
       trace?.end()
       this.#sendAck(from, incarnation, batch, refused)
     })
@@ -197,7 +224,7 @@ export class ViewMessenger implements Delivery {
   #applyAll(
     bytes: Buffer,
     at: number,
-    { from: sender, entries, epoch, builtAtMicros }: BatchOrigin,
+    { from: sender, entries, epoch, builtAtMicros, cutoffSeconds }: BatchOrigin,
     done: (refused: readonly number[]) => void,
   ): void {
     const accepts = this.#acceptance(sender, epoch, builtAtMicros)
@@ -213,17 +240,26 @@ export class ViewMessenger implements Delivery {
       from = end
       if (!accepts(mutation)) arrival.refused(index)
       // An entry of a dropped view is skipped, and counts as delivered.
-      else if (schema.tableById(viewIdOf(mutation)) !== null && this.#apply(store, mutation, index, arrival))
+      else if (
+        schema.tableById(viewIdOf(mutation)) !== null &&
+        this.#apply(store, mutation, index, arrival, cutoffSeconds)
+      )
         this.refuseBuiltUntil(sender, builtAtMicros)
     }
     arrival.end()
   }
 
   /** Returns true if the store has skipped the entry. */
-  #apply(store: LocalStore, mutation: Buffer, index: number, arrival: ReceivedBatch): boolean {
+  #apply(
+    store: LocalStore,
+    mutation: Buffer,
+    index: number,
+    arrival: ReceivedBatch,
+    cutoffSeconds: number | null,
+  ): boolean {
     let applied: MaybePromise<LogPosition>
     try {
-      if (store.skipEntry?.(mutation) === true) {
+      if (cutoffSeconds !== null && store.skipEntry?.(mutation, cutoffSeconds) === true) {
         arrival.applied(store.lastPosition())
         return true
       }
