@@ -48,6 +48,13 @@ test("disk use, files, memory and the cost of reads level off", { timeout: 3_600
     inserts[name] = await prepare(`INSERT INTO ks.${name} (k, at, g, v) VALUES (?, ?, ?, ?)`)
   }
   const remove = await prepare("DELETE FROM ks.queue WHERE k = ? AND at = ?")
+  // The consumer repeats a deletion that a full cluster has refused, or the queue's live rows would grow.
+  const refusedDeletions: number[] = []
+  const consume = (at) =>
+    remove(int((at + 2 * ROWS_PER_DAY) % 20), int(at)).catch((error) => {
+      refusedDeletions.push(at)
+      throw error
+    })
   await cql(`CREATE TABLE ks.bulk (k int, at int, g int, tags set<int>, v blob, PRIMARY KEY (k, at))
     WITH compaction = {'class': 'TimeWindowCompactionStrategy'}`)
   const insertBulk = await prepare("INSERT INTO ks.bulk (k, at, g, tags, v) VALUES (?, ?, 0, {1, 2}, ?) USING TTL ?")
@@ -94,6 +101,7 @@ test("disk use, files, memory and the cost of reads level off", { timeout: 3_600
         if (!isBefore("writesFrom")) throw new Error(`day ${day}: ${error.message}`)
         refusedInOutages++
       })
+    for (const at of refusedDeletions.splice(0)) await unlessFull(cluster.wait(consume(at)))
     const isHeavy = day % 20 >= 18
     for (let flush = 0; flush < (isHeavy ? 4 : 1); flush++) {
       await many(ROWS_PER_DAY, () => {
@@ -103,7 +111,7 @@ test("disk use, files, memory and the cost of reads level off", { timeout: 3_600
         const writes = [
           ...["readings", "windows", "queue"].map((name) => inserts[name](int(at % 20), int(at), group, value)),
           inserts.profiles(int(value.readUInt16BE(2) % (5 * ROWS_PER_DAY)), int(0), group, value),
-          remove(int(at % 20), int(at - 2 * ROWS_PER_DAY)),
+          consume(at - 2 * ROWS_PER_DAY),
         ]
         return Promise.all(writes.map(unlessFull))
       })
@@ -151,6 +159,7 @@ test("disk use, files, memory and the cost of reads level off", { timeout: 3_600
   }
 
   expect(refusedInOutages, "the long outages fill the disks").toBeGreaterThan(0)
+  expect((await cql("SELECT at FROM ks.queue")).rows).toHaveLength(2 * ROWS_PER_DAY)
   // A cost that grows in proportion to time would be two thirds higher in the last third than in the second.
   for (const [name, values] of history) {
     const third = Math.floor(values.length / 3)
