@@ -1,8 +1,8 @@
-// Chooses compactions for a full disk, on which none fits. An ordinary compaction claims as much space as its inputs take,
+// Chooses compactions for a disk on which none fits. An ordinary compaction claims as much space as its inputs take,
 // although it writes far less if they are mostly dead. A *last resort* starts without that claim, and gives up if its
-// output does not fit. That costs only time, on a node that accepts no writes anyway.
+// output does not fit. Until the disk is full, it leaves the room for purging alone, so that it stops no writes.
 //
-// Dead data is tried first. Then each file with deletions is merged with the files in which it may hide rows, and last the
+// Dead data is tried first. On a full disk, each file with deletions is then merged with the files in which it may hide rows, and last the
 // overlapping files of each window, because nothing estimates deleted and overwritten rows. No merge is tried twice within an hour.
 import type { Choice, ChoiceContext, SSTableInfo } from "./choice.ts"
 import type { CompactionOptions } from "./compaction-options.ts"
@@ -21,25 +21,36 @@ export class LastResorts {
   readonly #tried = new Set<string>()
   #sinceSeconds = 0
 
-  next(sstables: readonly SSTableInfo[], options: CompactionOptions, context: ChoiceContext): Choice | null {
-    for (const goal of goals(sstables, options, context)) {
+  next(
+    sstables: readonly SSTableInfo[],
+    options: CompactionOptions,
+    context: ChoiceContext,
+    isFull: boolean,
+  ): Choice | null {
+    for (const goal of goals(sstables, options, context, isFull)) {
       const step = nextStep(goal, options, Infinity)
-      const name = step.inputs.toSorted((a, b) => a - b).join()
+      const name = `${isFull} ${step.inputs.toSorted((a, b) => a - b).join()}`
       if (this.#tried.has(name)) continue
       if (this.#tried.size === 0) this.#sinceSeconds = context.nowSeconds
       this.#tried.add(name)
-      return step
+      return { ...step, leavesPurgeRoom: !isFull }
     }
     if (Math.abs(context.nowSeconds - this.#sinceSeconds) >= RETRY_SECONDS) this.#tried.clear()
     return null
   }
 }
 
-function* goals(sstables: readonly SSTableInfo[], options: CompactionOptions, context: ChoiceContext): Generator<Goal> {
+function* goals(
+  sstables: readonly SSTableInfo[],
+  options: CompactionOptions,
+  context: ChoiceContext,
+  isFull: boolean,
+): Generator<Goal> {
   const tombstoneIntervalSeconds = Math.min(options.tombstoneIntervalSeconds, MIN_AGE_SECONDS)
   // The estimate of what overlapping files hold back is cautious, and a file by itself is the most likely to fit.
   const eager = { ...options, tombstoneIntervalSeconds, windowSeconds: 0, uncheckedTombstoneCompaction: true }
   yield* garbageGoals(sstables, eager, context)
+  if (!isFull) return
   const overlapping = overlapSearch(sstables)
   for (const sstable of sstables) {
     if (sstable.tombstones === 0) continue
