@@ -2,10 +2,11 @@
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { onTestFinished } from "vitest"
+import { run as password } from "../../node/security/password-job.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
-import { storedDataOf } from "./stored-data.ts"
+import { nodesOf, storedDataOf } from "./stored-data.ts"
 
 /** Starts both nodes on the archive's files, `afterMs` after it was written. */
 export async function open(commit: string, afterMs: number): Promise<SimulatedCluster> {
@@ -14,30 +15,33 @@ export async function open(commit: string, afterMs: number): Promise<SimulatedCl
   return cluster
 }
 
+/** Puts the archive's files on simulated disks, and starts no node. `config` may differ by node and by start. */
 export function install(
   commit: string,
   afterMs: number,
-  config: object = {},
+  config: object | ((node: number) => object) = {},
   warned: ClusterOptions["warned"] = () => undefined,
 ): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
+  const nodes = nodesOf(files)
   const cluster = new SimulatedCluster({
     seed: 1,
-    nodes: 2,
+    nodes: nodes.length,
+    simulation: { bodies: { password } },
     warned,
     configure: (node) => ({
       clusterName: "Test Cluster",
       rack: "rack1",
       broadcastAddress: `127.0.0.${node}`,
       seeds: ["127.0.0.1:7000"],
-      ...config,
+      ...(typeof config === "function" ? config(node) : config),
     }),
     ports: (ports, { clock }) => {
       clock.skewMicros = (writtenAtMs + afterMs) * 1000 - SIMULATION_START_MICROS
       return ports
     },
   })
-  for (const node of [1, 2]) {
+  for (const node of nodes) {
     const { disk } = cluster.simulation.start(node)
     for (const [path, bytes] of files) {
       if (!path.startsWith(`node${node}/`)) continue
@@ -51,8 +55,12 @@ export function install(
   return cluster
 }
 
-export async function startBoth(cluster: SimulatedCluster): Promise<void> {
-  await cluster.wait(Promise.all([1, 2].map((node) => cluster.startNode(node))))
+export function startBoth(cluster: SimulatedCluster): Promise<void> {
+  return startTogether(cluster, [1, 2])
+}
+
+export async function startTogether(cluster: SimulatedCluster, nodes: readonly number[]): Promise<void> {
+  await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
   await cluster.sleep(15_000)
 }
 

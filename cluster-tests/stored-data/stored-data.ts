@@ -35,3 +35,15 @@ export function storedDataOf(commit: string): StoredData {
   const decoded = Object.entries(files).map(([path, text]) => [path, Buffer.from(text, "base64")] as const)
   return { writtenAtMs, files: new Map(decoded) }
 }
+
+/** The names of all archives, as `storedDataOf` takes them. */
+export function allArchives(): string[] {
+  const names = readdirSync(new URL("testdata", import.meta.url)).sort()
+  return names.flatMap((name) => /^(.*)\.json\.gz$/.exec(name)?.[1] ?? [])
+}
+
+/** The numbers of the nodes that have a directory among an archive's files, in ascending order. */
+export function nodesOf(files: StoredData["files"]): number[] {
+  const numbers = [...files.keys()].flatMap((path) => /^node(\d+)\//.exec(path)?.[1] ?? [])
+  return [...new Set(numbers)].map(Number).sort((a, b) => a - b)
+}

@@ -146,6 +146,11 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     unsold_ids: `SELECT id FROM ks.products WHERE id NOT IN (SELECT product FROM ks.orders) ${SQL}`,
     before_creation: `SELECT shop, seq FROM ks.visits WHERE at < 'now' ${SQL}`,
   },
+  e9f755d5: {
+    binned: `SELECT shop, date_bin(interval '2 seconds', at, timestamp '1970-01-01') AS bin, count(*) AS n
+      FROM ks.visits GROUP BY 1, 2 ${SQL}`,
+    epoch_buckets: `SELECT shop, seq / 2 * 2 AS bucket, sum(spent) AS total FROM ks.visits GROUP BY 1, 2 ${SQL}`,
+  },
 }
 
 export const SHAPE_RELEASES = Object.keys(ADDED)

@@ -5,6 +5,7 @@
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
 // node 1 ends up with hints and view updates for it, and with writes that are only in the commit log.
+// write-three-nodes.ts creates the archives of three nodes.
 //
 //   --basic    leaves out what the first release lacks: change capture, backups, manifests with a base, and SSTables
 //              with filter blocks
@@ -19,13 +20,10 @@
 //   --filled        instead writes what filled-tables.ts describes
 //   --stopped       instead stores a compaction option that ends the nodes of 0.7.0
 import assert from "node:assert"
-import { type ChildProcess, execFileSync, spawn } from "node:child_process"
-import { once } from "node:events"
-import { globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { dirname, join, resolve } from "node:path"
+import { globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
 import { setTimeout } from "node:timers/promises"
-import { Client, errors, types } from "cassandra-driver"
+import { errors, types } from "cassandra-driver"
 import { S3Server } from "../s3/server.ts"
 import { ACCOUNTS, FINISHED, HALF_APPLIED, UNDECIDED, WAIT_FOR_ACCOUNT_VIEWS } from "./accounts.ts"
 import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
@@ -38,15 +36,14 @@ import {
   WAIT_FOR_SHOP_VIEWS,
 } from "./maintained-tables.ts"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
+import { ReleaseCluster, SETTLE_MS } from "./release-cluster.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
-import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
+import { MANY_PARTITIONS, UNSORTED_VECTOR } from "./stored-data.ts"
 import { ROWS_FILE, SHAPE_TABLES, SHAPE_WRITES, shapesOf } from "./view-shapes.ts"
 import { FINISHED_WORK, LAST_ORDER, REPLACEMENT, WAIT_FOR_ORDER_VIEWS } from "./unfinished-work.ts"
 
 /** Enough tables that the manifest is written with a base. */
 const MANY_TABLES = 130
-/** Long enough for failure detection, the periodic commit log sync and the flush of hints. */
-const SETTLE_MS = 12_000
 /** An offset in an SSTable. */
 const IN_FIRST_BLOCK = 20
 
@@ -59,17 +56,19 @@ if (checkout === "" || archive === "") {
 const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
 /** Node 2 then lives on a volume, which becomes the folder node2 of the archive. */
 const hasVolume = flag === "--filled" || flag === "--stopped"
-const launcher = resolve(checkout, "node/launch.mjs")
-const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
-const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "datacenter1" })
-const nodes: ChildProcess[] = []
+const cluster = new ReleaseCluster({
+  checkout,
+  nodeArguments,
+  preload: flag === "--transactions" ? import.meta.resolve("./stall-transactions.ts") : undefined,
+})
+const { client, directory, launcher } = cluster
 try {
-  for (const node of [1, 2]) await startNode(node)
+  await cluster.start(1, 2)
   if (flag === "--views") await writeViews()
   else if (flag === "--vectors") await writeVectors()
   else if (flag === "--sql") await writeSqlViews()
   else if (flag === "--shapes") await writeShapes()
-  else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await run("all", each)
+  else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await cluster.run("all", each)
   else if (flag === "--transactions") await writeTransactions()
   else if (flag === "--unfinished") await writeUnfinishedWork()
   else if (flag === "--maintained") await writeMaintainedTables()
@@ -77,85 +76,54 @@ try {
   else if (flag === "--stopped") await writeUnusableOption()
   else await writeFormats()
   await setTimeout(SETTLE_MS)
-  await Promise.all(nodes.map(kill))
+  await cluster.killAll()
   if (hasVolume) {
     renameSync(join(directory, "parent/data"), join(directory, "node2"))
     rmSync(join(directory, "parent"), { recursive: true })
   }
-  writeFileSync(archive, packDirectory(directory, Date.now()))
+  cluster.pack(archive)
 } finally {
-  await client.shutdown()
-  await Promise.all(nodes.map(kill))
-  rmSync(directory, { recursive: true })
+  await cluster.close()
 }
 
-async function startNode(node: number): Promise<void> {
-  const address = `127.0.0.${node}`
+function nodeArguments(node: number): string[] {
   const data = hasVolume && node === 2 ? ["parent", "--data-volume", "named"] : [`node${node}`]
-  const args = ["--data", ...data, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
-  const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
-  if (flag === "--dialect") more.push(flag, value)
-  const preload = flag === "--transactions" ? ["--import", import.meta.resolve("./stall-transactions.ts")] : []
-  const child = spawn(process.execPath, [...preload, launcher, "node", ...args, "--no-auto-snapshot", ...more], {
-    cwd: directory,
-    // A preloaded module cannot reach into the bundle.
-    env: { ...process.env, BELVEDERE_BUNDLE: "off" },
-    stdio: ["ignore", "ignore", "inherit"],
-  })
-  nodes[node - 1] = child
-  while ((await fetch(`http://${address}:7199/ready`).catch(() => null))?.ok !== true) {
-    if (child.exitCode !== null) throw new Error(`node${node} exited with ${child.exitCode}`)
-    await setTimeout(100)
-  }
-}
-
-async function kill(child: ChildProcess): Promise<void> {
-  if (child.kill("SIGKILL")) await once(child, "exit")
-}
-
-function belvedere(...args: readonly string[]): void {
-  execFileSync(process.execPath, [launcher, ...args], { cwd: directory })
-}
-
-function nodetoolOnBoth(...args: readonly string[]): void {
-  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, ...args)
-}
-
-async function run(level: "all" | "one", ...statements: readonly string[]): Promise<void> {
-  for (const statement of statements) await client.execute(statement, [], { consistency: types.consistencies[level] })
+  const segments = isBasic ? [] : ["--commitlog-segment-size", "1"]
+  return ["--data", ...data, ...segments, ...(flag === "--dialect" ? [flag, value] : [])]
 }
 
 async function writeFormats(): Promise<void> {
   await writeOnBoth()
   if (!isBasic) await writeLaterFormats()
-  await kill(nodes[1] as ChildProcess)
+  await cluster.kill(2)
   await setTimeout(SETTLE_MS)
   if (!isBasic) await writeManyPartitions()
   await writeOnFirst()
 }
 
 async function writeViews(): Promise<void> {
-  for (const statement of [...OUTDATED_SCHEMA, ...OUTDATED_ROWS]) await run("all", statement)
-  belvedere("backup", "backup")
+  for (const statement of [...OUTDATED_SCHEMA, ...OUTDATED_ROWS]) await cluster.run("all", statement)
+  cluster.belvedere("backup", "backup")
 }
 
 async function writeSqlViews(): Promise<void> {
   const creates = SQL_VIEWS.map(({ name, query }) => `CREATE MATERIALIZED VIEW ks.${name} AS ${query}`)
   const waits = SQL_VIEWS.map(({ name }) => `WAIT FOR VIEW ks.${name}`)
-  for (const statement of [...SQL_TABLES, ...creates, ...SQL_FLUSHED_WRITES, ...waits]) await run("all", statement)
-  nodetoolOnBoth("flush", "ks")
-  await kill(nodes[1] as ChildProcess)
+  for (const statement of [...SQL_TABLES, ...creates, ...SQL_FLUSHED_WRITES, ...waits])
+    await cluster.run("all", statement)
+  cluster.nodetoolOnAll("flush", "ks")
+  await cluster.kill(2)
   await setTimeout(SETTLE_MS)
-  for (const statement of SQL_LOGGED_WRITES) await run("one", statement)
+  for (const statement of SQL_LOGGED_WRITES) await cluster.run("one", statement)
 }
 
 async function writeShapes(): Promise<void> {
   const views = shapesOf(value)
   const creates = views.map(([name, query]) => `CREATE MATERIALIZED VIEW ks.${name} AS ${query}`)
-  for (const statement of [...SHAPE_TABLES, ...creates, ...SHAPE_WRITES]) await run("all", statement)
+  for (const statement of [...SHAPE_TABLES, ...creates, ...SHAPE_WRITES]) await cluster.run("all", statement)
   // The first release has no WAIT FOR VIEW.
   if (value === "9a3a0e9") await setTimeout(SETTLE_MS)
-  else for (const [name] of views) await run("all", `WAIT FOR VIEW ks.${name}`)
+  else for (const [name] of views) await cluster.run("all", `WAIT FOR VIEW ks.${name}`)
   const rows: Record<string, string[]> = {}
   for (const [name] of views) {
     const result = await client.execute(`SELECT JSON * FROM ks.${name}`, [], { consistency: types.consistencies.all })
@@ -163,76 +131,79 @@ async function writeShapes(): Promise<void> {
   }
   writeFileSync(join(directory, ROWS_FILE), JSON.stringify(rows))
   // Node 2 keeps its rows in the commit log.
-  belvedere("nodetool", "flush", "ks")
+  cluster.belvedere("nodetool", "flush", "ks")
 }
 
 async function writeTransactions(): Promise<void> {
-  await run("all", ...ACCOUNTS, FINISHED, ...WAIT_FOR_ACCOUNT_VIEWS)
-  belvedere("backup", "backup")
+  await cluster.run("all", ...ACCOUNTS, FINISHED, ...WAIT_FOR_ACCOUNT_VIEWS)
+  cluster.belvedere("backup", "backup")
   await backUpToS3()
   for (const [step, statement] of Object.entries({ rows: HALF_APPLIED, decide: UNDECIDED })) {
     writeFileSync(join(directory, "stall"), step)
     // The statement gets no response.
-    run("all", statement).catch(() => undefined)
+    cluster.run("all", statement).catch(() => undefined)
     await setTimeout(SETTLE_MS)
   }
 }
 
 async function writeUnfinishedWork(): Promise<void> {
-  await run("all", ...FINISHED_WORK, ...WAIT_FOR_ORDER_VIEWS)
+  await cluster.run("all", ...FINISHED_WORK, ...WAIT_FOR_ORDER_VIEWS)
   // The build needs every replica, so it cannot end before it is paused.
-  await kill(nodes[1]!)
+  await cluster.kill(2)
   await setTimeout(SETTLE_MS)
-  await run("one", REPLACEMENT)
+  await cluster.run("one", REPLACEMENT)
   const { rows: jobs } = await client.execute("SELECT view_name, job_id FROM system_views.view_jobs")
-  belvedere("view", "pause", "--host", "127.0.0.1", jobs.find((job) => job["view_name"] === "large$new")!["job_id"])
-  await startNode(2)
+  cluster.belvedere(
+    "view",
+    "pause",
+    "--host",
+    "127.0.0.1",
+    jobs.find((job) => job["view_name"] === "large$new")!["job_id"],
+  )
+  await cluster.start(2)
   await setTimeout(SETTLE_MS)
-  nodetoolOnBoth("snapshot", "-t", "kept")
-  await run("all", "TRUNCATE thin.loaded")
-  belvedere("nodetool", "import", "thin", "loaded", "kept")
-  belvedere("backup", "backup")
+  cluster.nodetoolOnAll("snapshot", "-t", "kept")
+  await cluster.run("all", "TRUNCATE thin.loaded")
+  cluster.belvedere("nodetool", "import", "thin", "loaded", "kept")
+  cluster.belvedere("backup", "backup")
   await damageDeletion()
-  await run("all", LAST_ORDER, "WAIT FOR VIEW ks.best")
+  await cluster.run("all", LAST_ORDER, "WAIT FOR VIEW ks.best")
   await setTimeout(SETTLE_MS)
-  nodes[0]!.kill("SIGTERM")
-  await once(nodes[0]!, "exit")
+  await cluster.kill(1, "SIGTERM")
 }
 
 async function writeMaintainedTables(): Promise<void> {
-  await run("all", ...MAINTAINED_SCHEMA, ...COMPACTED_WRITES, ...WAIT_FOR_SHOP_VIEWS)
-  nodetoolOnBoth("flush", "ks")
-  nodetoolOnBoth("compact", "ks")
-  await run("all", ...SHADOWING_WRITES)
-  nodetoolOnBoth("flush", "ks")
+  await cluster.run("all", ...MAINTAINED_SCHEMA, ...COMPACTED_WRITES, ...WAIT_FOR_SHOP_VIEWS)
+  cluster.nodetoolOnAll("flush", "ks")
+  cluster.nodetoolOnAll("compact", "ks")
+  await cluster.run("all", ...SHADOWING_WRITES)
+  cluster.nodetoolOnAll("flush", "ks")
   await setTimeout(SETTLE_MS)
-  await run("all", ...WAIT_FOR_SHOP_VIEWS)
-  belvedere("nodetool", "repair", "ks")
-  nodetoolOnBoth("snapshot", "-t", "kept")
-  belvedere("backup", "backup")
+  await cluster.run("all", ...WAIT_FOR_SHOP_VIEWS)
+  cluster.belvedere("nodetool", "repair", "ks")
+  cluster.nodetoolOnAll("snapshot", "-t", "kept")
+  cluster.belvedere("backup", "backup")
   await damageDeletion()
   // A partial backup has an exit code of its own.
-  assert.throws(() => belvedere("backup", "damaged-backup"), /has no intact copy of ks.damaged/)
-  await run("all", EXPIRING_ORDER, ...WAIT_FOR_SHOP_VIEWS)
+  assert.throws(() => cluster.belvedere("backup", "damaged-backup"), /has no intact copy of ks.damaged/)
+  await cluster.run("all", EXPIRING_ORDER, ...WAIT_FOR_SHOP_VIEWS)
   await setTimeout(SETTLE_MS)
-  nodes[0]!.kill("SIGTERM")
-  await once(nodes[0]!, "exit")
+  await cluster.kill(1, "SIGTERM")
 }
 
 async function writeFilledTables(): Promise<void> {
-  await run("all", ...FILLED_TABLES)
+  await cluster.run("all", ...FILLED_TABLES)
   await setTimeout(SETTLE_MS)
-  belvedere("nodetool", "repair", "ks")
-  nodetoolOnBoth("snapshot", "-t", "kept")
-  belvedere("backup", "backup")
-  await run("all", LAST_READING, ...WAIT_FOR_READING_VIEWS)
+  cluster.belvedere("nodetool", "repair", "ks")
+  cluster.nodetoolOnAll("snapshot", "-t", "kept")
+  cluster.belvedere("backup", "backup")
+  await cluster.run("all", LAST_READING, ...WAIT_FOR_READING_VIEWS)
   await setTimeout(SETTLE_MS)
-  nodes[0]!.kill("SIGTERM")
-  await once(nodes[0]!, "exit")
+  await cluster.kill(1, "SIGTERM")
 }
 
 async function writeUnusableOption(): Promise<void> {
-  await run(
+  await cluster.run(
     "all",
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     "CREATE TABLE ks.t (k int PRIMARY KEY, v int)",
@@ -240,22 +211,22 @@ async function writeUnusableOption(): Promise<void> {
     "INSERT INTO ks.t (k, v) VALUES (1, 1)",
     "DELETE FROM ks.t WHERE k = 2",
   )
-  nodetoolOnBoth("flush", "ks")
+  cluster.nodetoolOnAll("flush", "ks")
   const option = `{'class': 'TimeWindowCompactionStrategy', 'compaction_window_size': ${"9".repeat(310)}}`
   // The nodes may end before they respond.
-  await run("all", `ALTER TABLE ks.t WITH compaction = ${option}`).catch(() => undefined)
+  await cluster.run("all", `ALTER TABLE ks.t WITH compaction = ${option}`).catch(() => undefined)
 }
 
 async function damageDeletion(): Promise<void> {
   const sstables = (): string[] => globSync(join(directory, "node2/**/*.sst"))
   const earlier = sstables()
-  await run("all", "DELETE FROM ks.damaged WHERE k = 2")
-  belvedere("nodetool", "-h", "127.0.0.2", "flush", "ks", "damaged")
+  await cluster.run("all", "DELETE FROM ks.damaged WHERE k = 2")
+  cluster.belvedere("nodetool", "-h", "127.0.0.2", "flush", "ks", "damaged")
   const path = sstables().find((each) => !earlier.includes(each))!
   const bytes = readFileSync(path)
   bytes[IN_FIRST_BLOCK] ^= 1
   writeFileSync(path, bytes)
-  assert.throws(() => belvedere("nodetool", "-h", "127.0.0.2", "verify", "ks", "damaged"))
+  assert.throws(() => cluster.belvedere("nodetool", "-h", "127.0.0.2", "verify", "ks", "damaged"))
 }
 
 /** Takes a backup in S3, and copies its objects to the folder s3. */
@@ -278,7 +249,7 @@ async function backUpToS3(): Promise<void> {
 
 async function writeVectors(): Promise<void> {
   const type = "vector<frozen<set<int>>, 1>"
-  await run(
+  await cluster.run(
     "all",
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     `CREATE TABLE ks.t (k ${type}, c ${type}, v int, PRIMARY KEY (k, c))`,
@@ -289,7 +260,7 @@ async function writeVectors(): Promise<void> {
 }
 
 async function writeOnBoth(): Promise<void> {
-  await run(
+  await cluster.run(
     "all",
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))",
@@ -301,29 +272,33 @@ async function writeOnBoth(): Promise<void> {
     "UPDATE ks.counts SET n = n + 5 WHERE k = 1",
     "INSERT INTO ks.locks (k, v) VALUES (1, 1) IF NOT EXISTS",
   )
-  nodetoolOnBoth("snapshot", "-t", "kept")
-  await run("all", "DELETE FROM ks.t WHERE k = 2", "DELETE FROM ks.t WHERE k = 3 AND c > 1")
-  nodetoolOnBoth("flush")
+  cluster.nodetoolOnAll("snapshot", "-t", "kept")
+  await cluster.run("all", "DELETE FROM ks.t WHERE k = 2", "DELETE FROM ks.t WHERE k = 3 AND c > 1")
+  cluster.nodetoolOnAll("flush")
 }
 
 async function writeLaterFormats(): Promise<void> {
-  await run(
+  await cluster.run(
     "all",
     "CREATE TABLE ks.captured (k int PRIMARY KEY, v int) WITH cdc = true",
     "INSERT INTO ks.captured (k, v) VALUES (1, 7)",
   )
-  belvedere("backup", "backup")
-  await run(
+  cluster.belvedere("backup", "backup")
+  await cluster.run(
     "all",
     "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
     "CREATE TABLE thin.many (k int PRIMARY KEY)",
     "CREATE KEYSPACE gone WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
   )
   for (let table = 0; table < MANY_TABLES; table++) {
-    await run("all", `CREATE TABLE gone.t${table} (k int PRIMARY KEY)`, `INSERT INTO gone.t${table} (k) VALUES (1)`)
+    await cluster.run(
+      "all",
+      `CREATE TABLE gone.t${table} (k int PRIMARY KEY)`,
+      `INSERT INTO gone.t${table} (k) VALUES (1)`,
+    )
   }
-  belvedere("nodetool", "flush", "gone")
-  await run("all", "DROP KEYSPACE gone")
+  cluster.belvedere("nodetool", "flush", "gone")
+  await cluster.run("all", "DROP KEYSPACE gone")
 }
 
 /**
@@ -333,17 +308,17 @@ async function writeLaterFormats(): Promise<void> {
 async function writeManyPartitions(): Promise<void> {
   for (let [key, written] = [0, 0]; written < MANY_PARTITIONS; key++) {
     try {
-      await run("one", `INSERT INTO thin.many (k) VALUES (${key}) USING TIMESTAMP 1`)
+      await cluster.run("one", `INSERT INTO thin.many (k) VALUES (${key}) USING TIMESTAMP 1`)
       written++
     } catch (error) {
       if (!(error instanceof errors.NoHostAvailableError || error instanceof errors.ResponseError)) throw error
     }
   }
-  belvedere("nodetool", "flush")
+  cluster.belvedere("nodetool", "flush")
 }
 
 async function writeOnFirst(): Promise<void> {
-  await run(
+  await cluster.run(
     "one",
     "UPDATE ks.t SET v = 2 WHERE k = 1 AND c = 2",
     "DELETE FROM ks.t WHERE k = 1 AND c = 3",
