@@ -23,11 +23,8 @@ test.each([
   [[2], 3, "u2", "tu tu t"],
   [[5], 5, "t0 t1", "u u tu tu tu"],
 ])("with factors %j on %i nodes, damage to %s leaves %s", (factors, count, damaged, left) => {
-  const { format, nodes } = withoutReplicas(backupOf(factors, count), damage(damaged))
-  expect([format, nodes.map(({ tables }) => tables.map(({ table }) => table.name).join("")).join(" ")]).toEqual([
-    2,
-    left,
-  ])
+  const { nodes } = withoutReplicas(backupOf(factors, count), damage(damaged))
+  expect(nodes.map(({ tables }) => tables.map(({ table }) => table.name).join("")).join(" ")).toBe(left)
 })
 
 test.each([

@@ -36,8 +36,8 @@ export interface LoadOptions {
   readonly hosts: readonly Target[] | null
 }
 
-/** A load whose tables are ready for rows. A node of an older release reports no ring, and receives all rows. */
-export interface BegunLoad extends Pick<LoadState, "tables">, Partial<Pick<LoadState, "ring">> {
+/** A load whose tables are ready for rows. */
+export interface BegunLoad extends LoadState {
   readonly admin: Target
   readonly endpoints: ReadonlyMap<string, Target>
   readonly progressBytes?: number
@@ -62,7 +62,7 @@ export async function loadTables(
 /** Sends the rows that the tables still lack, and records that they are complete. Resolves with their number. */
 export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[]): Promise<number> {
   const { admin, endpoints, ring, tables, ports = THIS_MACHINE, progressBytes = ports.sizes.loadProgressBytes } = begun
-  const routes = ring === undefined ? null : routesOf(ring, endpoints)
+  const routes = routesOf(ring, endpoints)
   const id = tables[0]?.load?.id
   const reached: Record<TableId, LoadProgress> = {}
   const record = async (): Promise<unknown> =>
@@ -79,7 +79,7 @@ export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[])
       from === "end" ? [] : source.mutations(resolveTable(table), from === null ? null : parseToken(from))
     rows += await sendRows(
       mutations,
-      routes?.get(keyspace) ?? (() => admin),
+      routes.get(keyspace) ?? (() => admin),
       (to, batch) => sendBatch(to, admin, batch),
       {
         isDue: ({ length }) => (bytes += length) > progressBytes,

@@ -10,6 +10,8 @@ import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { FIRST_USER_TABLE } from "../../data/schema/schema.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
+import { readManifest } from "../../node/admin/backup-manifest.ts"
 
 const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,3").split(",").map(Number) as [number, number]
 const FIRST = { host: FIRST_ADDRESS, port: "7199" }
@@ -95,7 +97,7 @@ test("backup and restore", async () => {
   expect((await adminEndpoints(FIRST, null)).size).toBe(AFTER)
   expect([...(await adminEndpoints(FIRST, [FIRST])).values()]).toEqual([FIRST])
   // Create the state that an interrupted restore leaves behind.
-  await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
+  await askNode(FIRST, "restoretables", [["replication-factor", factor]], restoreBody(readManifest(path)))
   const command = ["restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path]
   for (const [hosts, reason] of [
     [`${FIRST_ADDRESS},`, "--hosts has an empty address"],

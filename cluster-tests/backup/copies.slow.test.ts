@@ -247,17 +247,8 @@ test("a backup waits for no refresh, removes only its own partial copies, and su
   await expect(load("backup")).rejects.toThrow("b/backup.json is damaged")
 })
 
-test("a backup trusts neither old nodes without tables, nor another backup's manifest", async () => {
-  const { cluster, disk, ports, targets, backUp } = await start()
-  const old = targets.map((target) => ({
-    ...target,
-    send: async (verb: string, query: URLSearchParams) => {
-      const part = await target.send(verb, query)
-      const damaged = [{ hostId: part.hostId, keyspace: "ks", table: "w", reason: "incomplete" }]
-      return verb === "backupsnapshot" ? { ...part, tables: [], damaged } : part
-    },
-  }))
-  await expect.soft(cluster.wait(takeBackup(old.with(0, targets[0]!), "a", ports))).rejects.toThrow("Too few intact")
+test("a backup does not trust another backup's manifest", async () => {
+  const { disk, backUp } = await start()
   await backUp()
   const manifest = readManifest("b", disk)
   replaceFile(disk, "b/backup.json", Buffer.from(JSON.stringify(withChecksum({ ...manifest, takenAt: "earlier" }))))

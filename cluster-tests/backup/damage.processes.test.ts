@@ -7,8 +7,9 @@ import { prune } from "../../cli/backup/s3/prune.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
-import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
+import { temporaryDirectory } from "../processes/launcher.ts"
 import { type Outcome, S3Server, refuse } from "../s3/server.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
 
 const NODE = { host: FIRST_ADDRESS, port: "7199" }
 const BYPASSED = expect.stringContaining("warning: the backup has no intact copy of ks.t from node")
@@ -98,7 +99,7 @@ test("so is one in S3, and a restore with read-only keys warns that it cannot ho
 
 test("an interrupted restore can be continued only with the same backup", async () => {
   const expectRestored = await newCluster()
-  await askNode(NODE, "restoretables", [["replication-factor", "1"]], readFileSync(`${INTACT.directory}/backup.json`))
+  await askNode(NODE, "restoretables", [["replication-factor", "1"]], restoreBody(readManifest(INTACT.directory)))
   expect(await restore(INTACT.s3)).toMatchObject({
     code: 2,
     error: expect.stringContaining(`has part of the backup of ${readManifest(INTACT.directory).takenAt}`),

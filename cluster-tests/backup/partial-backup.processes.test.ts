@@ -61,7 +61,7 @@ afterAll(() => cluster?.stop().finally(scratch.remove))
 
 test("with all nodes up the backup is complete, and a live node cannot be left out", async () => {
   expect(await backup("complete")).toMatchObject({ code: 0, error: "" })
-  expect(readManifest(`${scratch.path}/complete`)).toMatchObject({ format: 1 })
+  expect(readManifest(`${scratch.path}/complete`)).not.toHaveProperty("gaps")
   const hosts = [1, 2].map((node) => cluster.local.node(node).address).join()
   expect(await backup("refused", "--hosts", hosts)).toMatchObject({
     code: 2,
@@ -95,7 +95,7 @@ test("the only surviving node is backed up during a stuck range movement, and th
   expect(code, error).toBe(4)
   expect(error).toContain("keyspace three is incomplete in 100% of the ring: too few replicas were reached")
   expect(error).toMatch(/keyspace one is incomplete in \d\d\.\d% of the ring: no replica was reached.*\n {2}\(-?\d+, /)
-  expect(readManifest(`${scratch.path}/lone`)).toMatchObject({ format: 2, nodes: [{ ownedRanges: expect.any(Array) }] })
+  expect(readManifest(`${scratch.path}/lone`)).toMatchObject({ nodes: [{ ownedRanges: expect.any(Array) }] })
   expect(await askNode(FIRST, "listsnapshots", [])).toEqual({ snapshots: [] })
   warning = error
 })

@@ -1,6 +1,5 @@
 // Tests `nodetool import`. Its rows must reach their present owners, and none may be written after a truncation.
-import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { readChanges } from "../../node/cdc/change-reader.ts"
 import { type OperationResponse, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
@@ -169,19 +168,6 @@ test.each([1, 2])("imported rows are not logged as changes at factor %i", async 
       logged.push(key["k"])
   }
   expect(logged).toEqual(Array.from({ length: factor }, () => 100))
-})
-
-test("beside an older release, which would log the rows, only tables with cdc refuse an import", async () => {
-  const cluster = await grown(2)
-  const { metadata } = cluster.node(1)
-  const [old] = metadata.current().nodes.values()
-  vi.spyOn(metadata, "outdatedMember").mockImplementation((level) => (level >= FEATURE_LEVEL.purgeProof ? old! : null))
-  await operate(cluster, 1, "import", { ...SNAPSHOT, table: "t" })
-  expect(await rowsOf(cluster, 4, "t", CONSISTENCY.one)).toEqual(firstRows(100))
-  await run(cluster, 1, "ALTER TABLE ks.t WITH cdc = true")
-  await expect(operate(cluster, 1, "import", { ...SNAPSHOT, table: "t" })).rejects.toThrow(
-    "Importing into a table with cdc requires every node to be upgraded: 10.0.0.1",
-  )
 })
 
 test("an import needs only the replicas that exist, if there are too few nodes for the factor", async () => {

@@ -1,11 +1,9 @@
 // Tests builds of views as files (docs/internals/builds.md).
 import { expect, onTestFinished, test, vi } from "vitest"
-import { VERB } from "../../coordinator/requests/messages.ts"
 import { SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
 import { LEASE_MS, type TransferHead, encodeTransfer } from "../../coordinator/views/backfill/transfer-messages.ts"
 import { ViewBuild } from "../../coordinator/views/backfill/view-build.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { pretendLevel } from "../simulated/older-nodes.ts"
 import { BY_A, ViewSession } from "../simulated/view-session.ts"
 
 /** Creates the view, and returns the number of rows whose entries were sent, by all nodes together. */
@@ -75,20 +73,4 @@ test.each<[string, (session: ViewSession) => Promise<unknown>]>([
     state: "refused",
     reason: "its fence against purging has ended",
   })
-})
-
-test("beside an older member, builds and scans use none of the new requests", async () => {
-  const session = await ViewSession.start(200)
-  const { cluster } = session
-  pretendLevel(cluster, 10)
-  const ask = vi.spyOn(cluster.node(1).parts.scrubMessages, "ask")
-  const send = vi.spyOn(cluster.node(1).parts.router, "begin")
-  await session.run(
-    "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t WHERE a IS NOT NULL AND p IS NOT NULL PRIMARY KEY (a, p)",
-  )
-  await session.run("WAIT FOR VIEW k.v")
-  expect(await session.shown("v")).toHaveLength(200)
-  expect(await session.rows("SELECT count(*) AS n FROM k.t")).toEqual([{ n: 200 }])
-  expect(ask.mock.calls.filter(([, kind]) => kind >= SCRUB_REQUEST.transfer)).toEqual([])
-  expect(send.mock.calls.map(([verb]) => verb)).not.toContain(VERB.scan)
 })

@@ -1,11 +1,11 @@
 // Tests that a cluster keeps to one dialect, and how it is changed.
 import { expect, test } from "vitest"
 import type { DialectName } from "../../data/schema/dialect.ts"
-import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
 import { readStateFile } from "../../node/support/state-file.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
 import { run } from "../simulated/members.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
 
 const SCYLLA = { dialect: "scylla" } as const
 const MISMATCH = /dialect scylla, but the cluster has cassandra-5, .* with --dialect cassandra-5/
@@ -95,12 +95,10 @@ test("a change that is in the log but not committed keeps the directory in its d
 
 test("a backup names the dialect that it needs", async () => {
   const { cluster: source } = await startOperated({ configure: () => SCYLLA })
-  expect(formatOf(source.state.schema, false)).toBe(1)
   await run(source, 1, LOCAL_INDEX)
   const { schema, roles } = source.state
-  expect(formatOf(schema, false)).toBe(5)
   const { cluster } = await startOperated()
-  const body = Buffer.from(JSON.stringify({ schema, roles }))
+  const body = restoreBody({ schema, roles })
   const restoring = RESTORE_CONTROLS["restoretables"]!(cluster.node(1).parts, new URLSearchParams(), body)
   await expect(cluster.wait(Promise.resolve(restoring))).rejects.toThrow(CONFLICT)
 })

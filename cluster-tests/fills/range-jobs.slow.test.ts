@@ -1,7 +1,6 @@
-// A refresh of a time range as a job: under faults, operators' commands, changes of its tables and older nodes.
+// A refresh of a time range as a job: under faults, operators' commands and changes of its tables.
 import { expect, test } from "vitest"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
-import { pretendLevel } from "../simulated/older-nodes.ts"
 import type { Values } from "../simulated/view-session.ts"
 import { FillSession, at } from "./fill-session.ts"
 
@@ -111,11 +110,3 @@ test.each(["DROP MATERIALIZED VIEW k.open_hours", "ALTER MATERIALIZED VIEW k.ope
     expect((await session.listed())[0]).toBe(UNVERIFIED[0])
   },
 )
-
-test("beside the previous release, it is refused", async () => {
-  const session = await withLateReadings()
-  pretendLevel(session.cluster, 11)
-  expect(await session.refusal(`REFRESH MATERIALIZED VIEW k.open_hours WHERE ${RANGE}`)).toMatch(
-    /^REFRESH with a time range requires every node to be upgraded: 10\.0\.0\.3/,
-  )
-})

@@ -70,10 +70,6 @@ test("an index read takes two round trips, for one match or hundreds", async () 
   await writeToTwo(session.cluster, `DELETE FROM k.t USING TIMESTAMP ${2 ** 52} WHERE p = 6`, 0)
   expect(await cost(session, "SELECT * FROM k.t WHERE a = 1")).toEqual({ rows: 119, reads: 4 })
   expect(await cost(session, "SELECT * FROM k.t WHERE a = 1")).toEqual({ rows: 119, reads: 2 })
-
-  // A node of an older release could not decode a batch.
-  vi.spyOn(session.cluster.node(1).metadata, "outdatedMember").mockReturnValue(session.cluster.state.nodes[1]!)
-  expect(await cost(session, "SELECT * FROM k.t WHERE b < 5")).toEqual({ rows: 5, reads: 6 })
 })
 
 test("a scan of a join reads each side once", async () => {

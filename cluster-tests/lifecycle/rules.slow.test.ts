@@ -1,13 +1,11 @@
 // The states between two versions of a view, and the refreshes that build a version.
 import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switches.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { TableReconciliation } from "../../coordinator/repair/table-reconciliation.ts"
 import { isUnchanged } from "../../coordinator/views/state/view-state.ts"
-import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 
 const SUMS = "SELECT a, sum(b) AS s FROM k.t GROUP BY a"
 const PAIRS = "SELECT x.p, y.b FROM k.t x JOIN k.t y ON x.a = y.p"
@@ -178,24 +176,6 @@ test("an atomic view serves serial reads throughout its replacement", async () =
     expect(Math.abs(n)).toBe(rows)
   }
   expect(n).toBeLessThan(0)
-})
-
-test("statements that need versions are refused while a node is outdated", async () => {
-  const session = await start()
-  const { cluster } = session
-  const unstamped = omitStamps(cluster)
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT p, count(*) AS n FROM k.t GROUP BY p")
-  unstamped.mockRestore()
-  pretendLevel(cluster, FEATURE_LEVEL.transactions)
-  for (const text of [
-    "CREATE OR REPLACE MATERIALIZED VIEW k.v AS SELECT p FROM k.t",
-    "CREATE INDEX ON k.v (p)",
-    "ALTER MATERIALIZED VIEW k.v RENAME TO w",
-    "REFRESH MATERIALIZED VIEW CONCURRENTLY k.v",
-    "ALTER TABLE k.t DROP b",
-    `CREATE MATERIALIZED VIEW k.w AS ${PAIRS} WITH NO DATA`,
-  ])
-    await expect(session.run(text), text).rejects.toThrow(cluster.state.nodes[2]!.listenAddress)
 })
 
 test("a refresh also rebuilds a view that reads one of its inner results", async () => {

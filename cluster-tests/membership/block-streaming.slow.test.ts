@@ -87,18 +87,6 @@ test("damaged blocks are not stored, and the rows are streamed instead", async (
   await expectRows(cluster, firstRows(ROWS))
 })
 
-test("no blocks are requested while a member runs an older release", async () => {
-  const cluster = await start(2, 1)
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockImplementation((level) =>
-    level > 4 ? (cluster.state.nodes[1] ?? null) : null,
-  )
-  const open = vi.spyOn(BlockClient.prototype, "open")
-  await operate(cluster, 2, "decommission")
-  await untilMembers(cluster, 1)
-  expect(open).not.toHaveBeenCalled()
-  await expectRows(cluster, firstRows(ROWS))
-})
-
 test("an index finds the rows of a range that the node lost, swept and regained", async () => {
   const cluster = await start(2, 2, 0)
   await run(cluster, 1, "CREATE TABLE ks.u (k int, c int, v int, PRIMARY KEY (k, c))")

@@ -1,9 +1,7 @@
 // Range movements in which several nodes join, leave, or are removed or replaced, and the racks of machines.
 import { expect, onTestFinished, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { readJoinRequest } from "../../node/members/join.ts"
-import { MetadataService } from "../../node/metadata/metadata-service.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import { Machines } from "../simulated/machines.ts"
@@ -30,16 +28,6 @@ async function expectAllRows({ cluster }: Machines): Promise<void> {
 
 function racksOf({ cluster }: Machines): string[] {
   return cluster.state.nodes.map(({ rack }) => rack)
-}
-
-function pretendOlderMember(missingLevel: number = FEATURE_LEVEL.largeClusters): void {
-  const spy = vi.spyOn(MetadataService.prototype, "outdatedMember").mockImplementation(function (
-    this: MetadataService,
-    level,
-  ) {
-    return level >= missingLevel ? this.state().nodes[0]! : null
-  })
-  onTestFinished(() => spy.mockRestore())
 }
 
 test("ten single nodes join twelve in one movement, which takes fewer log entries than there are joiners", async () => {
@@ -185,17 +173,6 @@ test.each([
   await expectAllRows(machines)
 })
 
-test("beside an older release, nodes join one by one and cannot leave together", async () => {
-  pretendOlderMember()
-  const proposals = vi.spyOn(MetadataService.prototype, "propose")
-  onTestFinished(() => proposals.mockRestore())
-  const machines = await start([8])
-  await machines.start(machines.add(2))
-  expect(machines.moves).toEqual(["join 1", "join 1"])
-  expect(proposals.mock.calls.map(([{ kind }]) => kind)).not.toContain("batch")
-  await expect(operate(machines.cluster, 9, "decommission", { machine: "" })).rejects.toThrow("upgraded")
-})
-
 test("in a cluster that a machine has created, every machine and single node gets a rack unless it names one", async () => {
   const machines = await start([2, 2])
   await machines.start(machines.add(1, SINGLE), machines.add(2, { rack: "named" }))
@@ -262,14 +239,4 @@ test("a joiner that dies before it is up costs no availability, and its movement
   expect(cluster.node(1).parts.mover.blockers).toEqual([4])
   await operate(cluster, 1, "abortmovement")
   await untilMembers(cluster, 3)
-})
-
-test("a join beside a member of release 0.4.0 uses only log entries that it knows", async () => {
-  const machines = await start([3])
-  pretendOlderMember(FEATURE_LEVEL.damage)
-  const proposals = vi.spyOn(MetadataService.prototype, "propose")
-  onTestFinished(() => proposals.mockRestore())
-  await machines.start(machines.add(2))
-  expect(JSON.stringify(proposals.mock.calls)).not.toMatch(/awaitsJoiners|joinersUp/)
-  await expectAllRows(machines)
 })

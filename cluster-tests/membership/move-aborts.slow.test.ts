@@ -161,22 +161,6 @@ test("a movement cannot be aborted once reads go to the new owners", async () =>
   await untilMembers(cluster, 2)
 })
 
-test("while an older release is a member, a decommission can be aborted but a replication change cannot", async () => {
-  const cluster = await start(3, 1)
-  hold(cluster)
-  for (const { metadata } of cluster.running) {
-    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
-  }
-  await operate(cluster, 3, "decommission")
-  await operate(cluster, 1, "abortmovement")
-  expect(cluster.state.move).toMatchObject({ step: "clean" })
-  expect(cluster.state.move).not.toHaveProperty("isAborted")
-  await alter(cluster, 2)
-  await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow(
-    "requires every node to be upgraded: 10.0.0.2:7000",
-  )
-})
-
 // Rows of a table with an index are streamed through the commit log, the others as SSTables.
 test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk can be reverted, %s an index", async (index) => {
   const cluster = await SimulatedCluster.start({
@@ -302,26 +286,6 @@ test("a node that was down when its nodetool join was aborted cleans up before a
   await operate(cluster, 4, "join")
   await untilMembers(cluster, 5)
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual([])
-})
-
-test("while an older release is a member, a node does not join during a cleanup", async () => {
-  const cluster = await start(3, 1)
-  const release = hold(cluster)
-  await alter(cluster, 2)
-  const stuck = vi
-    .spyOn(cluster.node(3).store.operations!, "cleanUp")
-    .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
-  await operate(cluster, 1, "abortmovement")
-  release()
-  for (const { metadata } of cluster.running) {
-    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
-  }
-  const joining = cluster.startNode(4)
-  await cluster.sleep(5000)
-  expect(cluster.state.nodes).toHaveLength(3)
-  stuck.mockRestore()
-  await cluster.wait(joining)
-  await untilMembers(cluster, 4)
 })
 
 test("a rebuild needs a source in every quorum, and can be stopped while it waits for one", async () => {

@@ -142,12 +142,3 @@ test.for([2, 4])("the stream continues after node %i loses power", async (node) 
   await cluster.restart(node)
   await expectOnEach(cluster, firstRows(90))
 })
-
-test("all sources send everything while a member runs an older release", async () => {
-  const cluster = await start()
-  for (const node of STAYING)
-    vi.spyOn(cluster.node(node).metadata, "outdatedMember").mockImplementation((level) =>
-      level > 8 ? (cluster.state.nodes[1] ?? null) : null,
-    )
-  expect(await leave(cluster, firstRows(ROWS))).toBeGreaterThan(0.9)
-})

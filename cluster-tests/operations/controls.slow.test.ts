@@ -15,6 +15,7 @@ import { beginRepair } from "../../node/admin/repair-operations.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { securedNode } from "../simulated/secured-node.ts"
 import { WHOLE_RING } from "../../data/ring/range-set.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
 
 const T = "keyspace=ks&table=t"
 
@@ -170,18 +171,14 @@ test("a backup pauses existing and new connections for a limited time, and needs
   await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
 })
 
-test("a backup leaves out an incomplete table, and an older command gets an error", async () => {
+test("a backup includes an incomplete table, and reports it", async () => {
   const { cluster, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)")
   vi.spyOn(cluster.node(1).parts.log, "warn").mockReturnValue()
   cluster.node(1).store.damage!.mark(cluster.table("ks", "t").id, "file", WHOLE_RING)
   await cluster.wait(begin(cluster, "backuphold?tag=a"))
-  await expect(cluster.wait(begin(cluster, "backupsnapshot?tag=a"))).rejects.toThrow(
-    "ks.t has SSTables that cannot be read",
-  )
-  await cluster.wait(cluster.node(1).store.operations!.clearSnapshots("a", () => true))
-  expect(await cluster.wait(begin(cluster, "backupsnapshot?tag=a&bypass"))).toMatchObject({
-    tables: [],
+  expect(await cluster.wait(begin(cluster, "backupsnapshot?tag=a"))).toMatchObject({
+    tables: [{ table: { name: "t" } }],
     damaged: [{ table: "t" }],
   })
 })
@@ -191,7 +188,7 @@ test("a restore brings the roles back", async () => {
   await source.prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)", "GRANT SELECT ON ks.t TO u")
   const { cluster, ask, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("DROP KEYSPACE ks", "DROP ROLE u")
-  const definitions = Buffer.from(JSON.stringify(source.cluster.state))
+  const definitions = restoreBody(source.cluster.state)
   for (const verb of ["restoretables", "restorerest"])
     await cluster.wait(runControl(cluster.node(1).parts, verb, new URLSearchParams(), definitions))
   await ask("u", "SELECT * FROM ks.t")

@@ -14,16 +14,6 @@ async function start() {
   return { session, cluster, storage }
 }
 
-test("a node of an earlier release is named and not asked", async () => {
-  const { cluster, storage } = await start()
-  const { heartbeats } = cluster.node(1).parts
-  const levelOf = heartbeats.featureLevelOf.bind(heartbeats)
-  vi.spyOn(heartbeats, "featureLevelOf").mockImplementation((node) => (node === 3 ? 10 : levelOf(node)))
-  const { rows, missing } = await storage()
-  expect(rows).toHaveLength(2)
-  expect(missing).toEqual([{ node: expect.stringContaining("10.0.0.3"), reason: "runs a release before 0.7.0" }])
-})
-
 test("a full disk has no headroom", async () => {
   const { cluster, storage } = await start()
   for (const node of [1, 2, 3]) cluster.node(node).process.disk.capacityBytes = 100 * 2 ** 30

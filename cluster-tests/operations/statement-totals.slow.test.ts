@@ -92,21 +92,18 @@ test("a flood of distinct statements evicts neither the costliest nor a later ca
   expect(await counts(evicted!.replace("-1", "?"))).toEqual([1, 0, 0])
 })
 
-test("Health ranks by recent cost, and names the nodes that are too old to report", async () => {
+test("Health ranks by recent cost", async () => {
   const { session, cluster } = await start()
-  const { healthReports, heartbeats } = cluster.node(1).parts
+  const { healthReports } = cluster.node(1).parts
   const costliest = () => cluster.wait(healthReports.gather("costlyStatements"))
   for (let run = 0; run < 10; run++) await session.run("SELECT count(*) FROM k.t")
   await session.run(SCAN.replace("?", "7"))
   expect((await costliest()).rows[0]).toMatchObject({ query: "SELECT count(*) FROM k.t", calls: 10 })
   await cluster.sleep(300_000)
   await session.run(SCAN.replace("?", "7"))
-  const levelOf = heartbeats.featureLevelOf.bind(heartbeats)
-  vi.spyOn(heartbeats, "featureLevelOf").mockImplementation((node) => (node === 3 ? 11 : levelOf(node)))
   const { rows, missing } = await costliest()
   expect(rows[0]).toMatchObject({ query: SCAN, remote: "10.0.0.99:40000" })
-  expect(missing).toEqual([{ node: expect.stringContaining("10.0.0.3"), reason: "runs a release before 0.8.0" }])
-  expect((await cluster.wait(healthReports.gather("requests"))).missing).toEqual([])
+  expect(missing).toEqual([])
 })
 
 test("Health reports the CPU use between two ticks", async () => {

@@ -139,7 +139,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
     symptom: LOST,
     needsDamage: true,
     file: "node/admin/member-operations.ts",
-    right: '? "assassinate" : "remove"',
-    wrong: '? "remove" : "remove"',
+    right: 'kind: "assassinate", node',
+    wrong: 'kind: "remove", node',
   },
 ]

@@ -74,18 +74,6 @@ async function createSchema(cluster: SimulatedCluster, factor: number, readRepai
 }
 
 /**
- * Makes node 3 behave like an older release: it ignores the byte limit of reads, and the other nodes see it as
- * outdated.
- */
-function pretendOlderRelease(cluster: SimulatedCluster): void {
-  const { store } = cluster.node(3)
-  const read = store.read.bind(store)
-  store.read = (command, sink) => read(command, Object.assign(sink, { maxBytes: Infinity }))
-  const outdated = cluster.state.nodes.find(({ node }) => node === 3) ?? null
-  for (const node of [1, 2]) vi.spyOn(cluster.node(node).metadata, "outdatedMember").mockReturnValue(outdated)
-}
-
-/**
  * Starts the oracle and a cluster whose replicas differ: each write reaches only one or two nodes, and its hints are
  * lost.
  */
@@ -115,7 +103,6 @@ async function startDiverged(seed: number): Promise<Clusters> {
   }
   cluster.heal()
   await cluster.simulation.run(() => cluster.isStable)
-  if (seed % 5 === 0) pretendOlderRelease(cluster)
   return { cluster, oracle, random }
 }
 

@@ -9,7 +9,6 @@ import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { oneIn, pick } from "../../simulation/operator/draws.ts"
-import { pretendLevel } from "../simulated/older-nodes.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
@@ -186,14 +185,9 @@ test("EXPLAIN says that replicas filter and aggregate exactly when they do", asy
     "CREATE TABLE k.s (p int PRIMARY KEY, a int) WITH transactional_mode = 'full' AND serial_scans = true",
   )
   await check(false, "s", { consistency: CONSISTENCY.serial })
-  for (const pretend of [
-    () => pretendLevel(cluster, 10),
-    () => vi.spyOn(parts.coordinator, "knowsOfDamage", "get").mockReturnValue(true),
-  ]) {
-    const spy = pretend()
-    await check(false)
-    spy.mockRestore()
-  }
+  const damaged = vi.spyOn(parts.coordinator, "knowsOfDamage", "get").mockReturnValue(true)
+  await check(false)
+  damaged.mockRestore()
   session = await ViewSession.start(10, { configure: () => ({ guardrails: { tombstone_warn_threshold: 1000 } }) })
   await check(false)
 })

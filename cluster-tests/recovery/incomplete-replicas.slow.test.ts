@@ -226,15 +226,13 @@ test("the commit log of a drained node may be removed", async () => {
   expect(await run(operated.cluster, 3, SCAN, all)).toEqual(["1 1"])
 })
 
-test("beside an older release, the replica refuses by itself, and a refill names the old node", async () => {
+test("a replica whose report of its damage is not recorded refuses by itself", async () => {
   const operated = await startWithPurgedRows()
   const { cluster } = operated
-  for (const { metadata } of cluster.running)
-    vi.spyOn(metadata, "outdatedMember").mockImplementation((level) => (level > 8 ? cluster.state.nodes[0]! : null))
+  vi.spyOn(cluster.node(3).metadata, "propose").mockReturnValue(new Promise(() => {}))
   await flip(cluster, 3, newestFile(cluster, 3))
   expect(cluster.state.damage).toBeUndefined()
   await expectEverywhere(operated, SCAN, LIVE)
-  await expect(refill(cluster, 3)).rejects.toThrow("10.0.0.1:7000 last ran an older release")
 })
 
 forSeeds(

@@ -129,16 +129,6 @@ test("a row that is larger than any message fails reads and streams with the rea
   await expect(reading).rejects.toThrow(reason)
 })
 
-test("a read succeeds although a replica on an older release cannot send its oversized response", async () => {
-  const cluster = await start(2, 2)
-  await write(cluster, "row tombstones")
-  const { store } = cluster.node(2)
-  const read = store.read.bind(store)
-  store.read = (command, sink) => read(command, Object.assign(sink, { maxBytes: Infinity }))
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1] ?? null)
-  expect(await run(cluster, 1, "SELECT v FROM ks.t WHERE k = 'k'")).toEqual(["7"])
-})
-
 test("a join waits indefinitely for a source that is down", async () => {
   const cluster = await start(1, 2)
   await write(cluster, "row tombstones")

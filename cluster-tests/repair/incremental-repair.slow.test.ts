@@ -268,13 +268,6 @@ test("rows with large cells in skipped SSTables are read one at a time", async (
   expect(most).toBe(1)
 })
 
-test("while a member is of an older release, leaves are repaired without row hashes", async () => {
-  const cluster = await start()
-  await missOnThird(cluster, insert(0, 7, 1))
-  vi.spyOn(cluster.node(1).parts.metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2]!)
-  expect(await repair(cluster)).toEqual({ hashed: 0, mutations: 1 })
-})
-
 test.each([false, true])(
   "an old tombstone whose source has lost it is kept, and reaches the others (compacted: %s)",
   async (isCompacted) => {

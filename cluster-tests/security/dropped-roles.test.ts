@@ -1,5 +1,5 @@
 // A connection belongs to the role that it logged in to, not to a later role of the same name.
-import { expect, test, vi } from "vitest"
+import { expect, test } from "vitest"
 import { TestConnection, authResponseFrame, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { Access } from "../../coordinator/statements/access.ts"
@@ -47,20 +47,16 @@ test("a connection of a dropped role can neither execute prepared statements nor
 })
 
 test.each([
-  { isUpgraded: true, changes: RECREATE, isLockedOut: true },
-  { isUpgraded: true, changes: ["DROP ROLE u", "SAME HASH"], isLockedOut: true },
-  { isUpgraded: true, changes: ["CREATE ROLE v", "ALTER ROLE u WITH PASSWORD = 'new'"], isLockedOut: false },
-  { isUpgraded: false, changes: RECREATE, isLockedOut: true },
-  { isUpgraded: false, changes: ["CREATE ROLE v", "ALTER ROLE u WITH LOGIN = true"], isLockedOut: false },
-])("a node that sees several changes at once: %j", async ({ isUpgraded, changes, isLockedOut }) => {
+  { changes: RECREATE, isLockedOut: true },
+  { changes: ["DROP ROLE u", "SAME HASH"], isLockedOut: true },
+  { changes: ["CREATE ROLE v", "ALTER ROLE u WITH PASSWORD = 'new'"], isLockedOut: false },
+])("a node that sees several changes at once: %j", async ({ changes, isLockedOut }) => {
   const { cluster, client, prepareWith } = await securedNode()
   const { metadata } = cluster.node(1)
-  const outdated = isUpgraded ? null : cluster.state.nodes[0]!
-  const outdatedMember = vi.spyOn(metadata, "outdatedMember").mockReturnValue(outdated)
   await prepareWith(...RECREATE)
   let seen: Snapshot = metadata.current()
   const access = new Access({
-    metadata: { current: () => seen, subscribe: () => () => {}, outdatedMember },
+    metadata: { current: () => seen, subscribe: () => () => {} },
     dataCenter: "dc1",
     hasPermissions: true,
     network: { checksDataCenters: false, cidrMode: "OFF", checksSuperuserCidrs: false },

@@ -92,23 +92,19 @@ test("paging continues on other coordinators, after a restart and after a change
   expect(states.filter((state) => state.includes("@hidden")).length).toBe(0)
 })
 
-test("a query keeps paging through a rolling upgrade, and its paging states are encrypted once the upgrade ends", async () => {
+test("a plain paging state is accepted for an hour after stored roles have got their paging key", async () => {
   const node = await start(2)
   const { cluster } = node
   const { metadata } = cluster.node(1)
-  // A roles entry of an older release has no paging key.
+  await node.prepareWith("GRANT UNMASK ON ks.t TO u")
+  const { states } = await pageThrough(node, "SELECT id FROM ks.t")
+  expect(states[0]?.includes("@hidden")).toBe(true)
+  await node.prepareWith("REVOKE UNMASK ON ks.t FROM u")
+  // This entry has no paging key.
   const patch = { changed: [], dropped: [], identities: [] }
   await cluster.wait(metadata.propose({ kind: "roles", expected: metadata.current().rolesEpoch, patch }))
   await cluster.sleep(1000)
-  const spies = [1, 2].map((each) =>
-    vi.spyOn(cluster.node(each).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!),
-  )
-  const { values, states } = await pageThrough(node, "SELECT id FROM ks.t", (index) => {
-    if (index === 2) spies[0]!.mockRestore()
-    return 1 + (index % 2)
-  })
-  expect(values).toEqual(IDS)
-  expect(states.slice(0, 3).map((state) => state.includes("@hidden"))).toEqual([true, true, false])
+  expect((await page(node, 1, "SELECT id FROM ks.t", states[0]!)).pagingState?.includes("@hidden")).toBe(false)
   const { clock } = cluster.node(1).parts.ports
   vi.spyOn(clock, "nowMicros").mockReturnValue(clock.nowMicros() + 3601e6)
   await expect(page(node, 1, "SELECT id FROM ks.t", states[0]!)).rejects.toThrow("Invalid value for the paging state")
@@ -124,7 +120,7 @@ test("paging needs no metadata majority after an upgrade, even if no masked read
     "GRANT SELECT ON everywhere.t TO u",
     ...IDS.map((id) => `INSERT INTO everywhere.t (email, id) VALUES ('${emailOf(id)}', ${id})`),
   )
-  // An older release leaves no paging key, and the upgrade ends with the restart of its last node.
+  // This entry has no paging key, so the next node that starts creates one.
   const patch = { changed: [], dropped: [], identities: [] }
   await cluster.wait(metadata.propose({ kind: "roles", expected: metadata.current().rolesEpoch, patch }))
   await cluster.sleep(1000)

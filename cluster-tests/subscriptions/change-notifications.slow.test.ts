@@ -230,20 +230,6 @@ test.each(["watchedPartitionsPerQuery", "watchedPartitionsPerNode"])(
   },
 )
 
-test("beside an older node, watches poll until it is upgraded", async () => {
-  const cluster = await start(1)
-  const traffic = new Traffic(cluster)
-  const { metadata } = cluster.node(1)
-  metadata.outdatedMember = () => cluster.state.nodes[2]!
-  const k = keyOn(cluster, 3)
-  const follower = await follow(cluster, "t", [k])
-  for (const v of [1, 2]) await follower.follows(put(k, v), 1100)
-  expect(traffic.count).toBe(0)
-  metadata.outdatedMember = () => null
-  await follower.follows(put(k), 1100)
-  await follower.follows(put(k))
-})
-
 forSeeds("no change is missed under faults", 3, async (seed) => {
   const random = new SimulatedRandom(`notifications ${seed}`)
   const cluster = await start(1 + random.below(3), { seed })

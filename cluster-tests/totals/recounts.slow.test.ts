@@ -7,7 +7,6 @@ import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { pass } from "../simulated/purging.ts"
 import { NOTHING_FOUND, valuesOf } from "../simulated/view-session.ts"
 import { QUORUM, Sales } from "./sales.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 const REPAIR = "REPAIR MATERIALIZED VIEW k.v"
 const ALL = { consistency: CONSISTENCY.all }
@@ -98,18 +97,4 @@ test("a write that breaks an invariant succeeds, and the totals are counted agai
   await sales.write(0, 40)
   expect(log.join()).toContain("a row is subtracted only from a group that it was added to")
   await sales.check(2)
-})
-
-test("beside an older node, failures have no causes, and only REFRESH counts again", async () => {
-  const sales = await Sales.start(10)
-  const { session, cluster } = sales
-  await sales.create("SELECT count(*) AS n, sum(10 / status) AS parts FROM sales")
-  const read = async (): Promise<void> => expect(await session.one("SELECT n FROM k.v")).toEqual({ n: 10 })
-  expect(await sales.examined(read)).toEqual([0, 0, 0])
-  const older = cluster.node(1).metadata.current().nodes.get(3)!
-  cluster.node(1).metadata.outdatedMember = (level) => (level >= FEATURE_LEVEL.totalsChecks ? older : null)
-  expect(await sales.examined(read)).toEqual([10, 10, 10])
-  await expect(session.run("SELECT parts FROM k.v")).rejects.toThrow("division by zero")
-  await expect(session.run(REPAIR)).rejects.toThrow("requires every node to be upgraded")
-  expect(await session.one("REFRESH MATERIALIZED VIEW k.v")).toMatchObject({ state: "done" })
 })

@@ -42,12 +42,6 @@ test("a refusal names its cause, and changes nothing", async () => {
     expect(await bank.ask(1, ALTER)).toMatch("future timestamp")
     await bank.prepare("TRUNCATE ks.o")
   }
-  const { metadata } = cluster.node(1).parts
-  const outdated = vi
-    .spyOn(metadata, "outdatedMember")
-    .mockImplementation((level) => (level < 10 ? null : metadata.current().nodes.get(3)!))
-  expect(await bank.ask(1, ALTER)).toMatch("requires every node to be upgraded")
-  outdated.mockRestore()
 
   const altering = Promise.all([1, 1, 2].map((node) => bank.send(node, ALTER)))
   await cluster.simulation.run(() => cluster.table("ks", "o").descriptor.fence?.isSealed === true)

@@ -1,12 +1,11 @@
 // The locks on whole tables, and those that writers take only once a view has been read.
 import { expect, test, vi } from "vitest"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
 import { firstTable } from "../../data/rows/mutation-updates.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/rows/mutation.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
-import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
+import { omitStamps } from "../simulated/older-nodes.ts"
 import { Bank, TOTALS, transaction, transfer } from "./bank.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 import { Blockers } from "../../coordinator/transactions/blockers.ts"
@@ -63,26 +62,19 @@ test("a writer locks a table only with the option, once, and on the replicas of 
   expect(await locksOf(bank, transfer(1))).toHaveLength(2)
 })
 
-test("a view of release 0.5.0 keeps its cost and its statements until a transaction reads it", async () => {
+test("a view without a stamp keeps its cost and its statements until a transaction reads it", async () => {
   const bank = await Bank.start()
   const { cluster } = bank
   const alter = (isOn: boolean): string => `ALTER MATERIALIZED VIEW ks.mixed WITH synchronous_updates = ${isOn}`
-  const level = (): number => requiredRelease(cluster.state.schema).level
   omitStamps(cluster)
-  const older = pretendLevel(cluster, 9)
   for (const text of [`CREATE MATERIALIZED VIEW ks.${MIXED}`, "WAIT FOR VIEW ks.mixed"])
     expect(await bank.ask(1, text)).toBe("")
-  expect(await bank.ask(1, "SELECT guarantee FROM system_views.view_status")).toBe("'synchronous'")
-  expect(await bank.serial(READ_MIXED, 1)).toContain("requires every node to be upgraded")
-  expect(await bank.ask(1, ON)).toContain("serial_scans of table ks.t requires every node to be upgraded")
-  older.mockRestore()
-  await bank.prepare("WAIT FOR VIEW ks.mixed")
   const repair = vi.spyOn(cluster.node(1).parts.repairs, "repair")
   await bank.prepare(alter(false), alter(true), "WAIT FOR VIEW ks.mixed")
   expect(repair).toHaveBeenCalled()
-  expect([(await locksOf(bank, transfer(1))).length, level() < 10]).toEqual([2, true])
+  expect(await locksOf(bank, transfer(1))).toHaveLength(2)
   expect(await bank.serial(READ_MIXED)).toBe("400")
-  expect([(await locksOf(bank, transfer(1))).length, level()]).toEqual([4, 10])
+  expect(await locksOf(bank, transfer(1))).toHaveLength(4)
   expect(await bank.ask(2, alter(false))).toContain("must stay synchronous")
 })
 

@@ -1,12 +1,8 @@
 // Transactions together with the rest of the product. The golden files accord.txt and transactions.txt cover their CQL.
 import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 import { decodeRecord, encodeRecord } from "../../coordinator/transactions/commit-record.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { runControl } from "../../node/admin/controls.ts"
-import { directoryFormatOf } from "../../node/support/identity.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { operate } from "../simulated/members.ts"
 import { securedNode } from "../simulated/secured-node.ts"
@@ -122,21 +118,11 @@ test.each(["cassandra-5", "cassandra-6", "scylla"] as const)("transactions run i
   expect(await bank.ask(1, "DESCRIBE KEYSPACE ks")).toMatch(/^[^$]*transactional_mode = ''mixed_reads''[^$]*$/)
 })
 
-test("transactional tables exclude older releases", async () => {
+test("dropping the last transactional table leaves no hidden table", async () => {
   const bank = await Bank.start()
   const { cluster } = bank
-  const { schema } = cluster.state
-  expect(whyTooOld(schema, FEATURE_LEVEL.largeClusters)).toContain("transactional table ks.t requires")
-  expect([directoryFormatOf(schema), formatOf(schema, false)]).toEqual([6, 6])
   await bank.prepare("DROP TABLE ks.t")
   expect(cluster.state.schema.keyspaces.flatMap(({ tables }) => tables)).toEqual([])
-  const old = cluster.state.nodes[2]!
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockImplementation((level) =>
-    level === FEATURE_LEVEL.transactions ? old : null,
-  )
-  expect(await bank.ask(1, `CREATE TABLE ks.n (k int PRIMARY KEY) ${MODE}`)).toContain(
-    `ks.n requires every node to be upgraded: ${old.listenAddress}`,
-  )
 })
 
 test("a backup's pause finishes an abandoned commit", async () => {

@@ -2,14 +2,10 @@
 // These views have no stamp, as if release 0.5.0 had created them.
 import { expect, test, vi } from "vitest"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import type { SchemaDescriptor } from "../../data/schema/schema.ts"
-import { formatOf } from "../../node/admin/backup-manifest.ts"
-import { runControl } from "../../node/admin/controls.ts"
 import { askByAddress } from "../../node/members/ask-by-address.ts"
 import { encodeControl } from "../../node/metadata/control-message.ts"
 import type { Identity } from "../../node/support/identity.ts"
 import { readStateFile } from "../../node/support/state-file.ts"
-import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 import { omitStamps } from "../simulated/older-nodes.ts"
@@ -77,24 +73,6 @@ test("the data directory is closed to older releases from then on, and not befor
   expect(formatVersion()).toBe(3)
 })
 
-test("a backup with such a view has a newer format, and is not restored while an older release is a member", async () => {
-  const source = await start(0, { nodes: 1 }, 1)
-  await source.createView()
-  const schemaOf = (): SchemaDescriptor => source.cluster.node(1).metadata.current().schemaDescriptor
-  expect([formatOf(schemaOf(), false), formatOf(schemaOf(), true)]).toEqual([1, 2])
-  await source.run(NEW_RULES)
-  expect([formatOf(schemaOf(), false), formatOf(schemaOf(), true)]).toEqual([3, 3])
-
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2 })
-  const { parts, metadata } = cluster.node(1)
-  vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
-  const body = Buffer.from(JSON.stringify({ schema: schemaOf(), roles: metadata.current().roles }))
-  await expect(cluster.wait(runControl(parts, "restoretables", new URLSearchParams(), body))).rejects.toThrow(
-    "Restoring materialized view k.g requires every node to be upgraded",
-  )
-  expect(cluster.state.schema.keyspaces).toEqual([])
-})
-
 test("a view with SQL waits for its own feature level, and then shuts out the level below", async () => {
   const session = await start(0, { nodes: 1 }, 1)
   const { cluster } = session
@@ -110,7 +88,6 @@ test("a view with SQL waits for its own feature level, and then shuts out the le
   await session.run(create)
   await cluster.sleep(1000)
   expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.readShortcuts)).toContain("k.s")
-  expect(formatOf(cluster.state.schema, false)).toBe(4)
   expect(readStateFile(parts.ports.disk, `${parts.config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 4 })
 })
 
@@ -127,12 +104,10 @@ test.each([
   await session.run("CREATE MATERIALIZED VIEW k.n AS SELECT count(*) AS n FROM k.t HAVING n > 0")
   await expect(session.run(create)).rejects.toThrow("k.s requires every node to be upgraded: 10.0.0.1")
   outdated.mockRestore()
-  expect(formatOf(cluster.state.schema, false)).toBeLessThan(5)
   await session.run(create)
   await cluster.sleep(1000)
   expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toContain("k.s")
   expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.purgeProof)).toBeNull()
-  expect(formatOf(cluster.state.schema, false)).toBe(6)
   const { ports, config } = cluster.node(1).parts
   expect(readStateFile(ports.disk, `${config.dataDirectory}/identity`)).toMatchObject({ formatVersion: 6 })
 })

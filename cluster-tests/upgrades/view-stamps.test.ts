@@ -5,7 +5,6 @@ import { requiredRelease, whyTooOld } from "../../coordinator/cluster/required-r
 import { STAMP_RELEASES } from "../../coordinator/views/jobs/view-release.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
-import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { directoryFormatOf } from "../../node/support/identity.ts"
 import { featureLevels } from "../manual/format-reference.ts"
 import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
@@ -64,7 +63,7 @@ test("a stamp excludes the previous release, and outlasts schema changes, refres
   const { schema } = session.cluster.state
   expect(stampsIn(withAllViewsCurrent(schema))).toEqual([OWN_FEATURE_LEVEL])
   expect(whyTooOld(schema, PREVIOUS_LEVEL)).toContain("requires a newer release")
-  expect([directoryFormatOf(schema), formatOf(schema, false)]).toEqual([11, 11])
+  expect(directoryFormatOf(schema)).toBe(11)
 })
 
 test("a stored view is refreshed beside the previous release, and gets a stamp only when it is compiled", async () => {

@@ -1,6 +1,5 @@
 // Tests scans of join views, which read the right side ahead by token range, against a nested loop over the base rows.
 import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
@@ -23,7 +22,7 @@ test("a LEFT JOIN reads again between long runs of rows that fail ON, so that ot
   expect(read.mock.calls.filter(([{ table }]) => table.name === "v$right").length).toBeGreaterThan(4)
 })
 
-test("the groups of a join use cached aggregates only once all nodes have them", async () => {
+test("the groups of a join use cached aggregates", async () => {
   const session = await ViewSession.start(40)
   await session.run(
     "CREATE MATERIALIZED VIEW k.v AS SELECT y.p, sum(x.b) AS total FROM k.t x JOIN k.t y ON x.a = y.p GROUP BY y.p",
@@ -31,17 +30,11 @@ test("the groups of a join use cached aggregates only once all nodes have them",
   await session.run("WAIT FOR VIEW k.v")
   const { cluster } = session
   const served = vi.spyOn(cluster.node(2).parts.coordinator.aggregateCache, "read")
-  const outdated = vi
-    .spyOn(cluster.node(1).metadata, "outdatedMember")
-    .mockImplementation((level) => (level >= FEATURE_LEVEL.sideAggregates ? cluster.state.nodes[1]! : null))
   const expected = [0, 1, 2, 3, 4].map((p) => ({ p, total: 140 + 8 * p }))
-  for (const isUpgraded of [false, true]) {
-    if (isUpgraded) outdated.mockRestore()
-    const options = { node: 1, consistency: CONSISTENCY.all, pageSize: 2 }
-    expect(sorted(await intRows(cluster, "SELECT * FROM k.v", options))).toEqual(sorted(expected))
-    expect(await session.one("SELECT * FROM k.v WHERE p = 3")).toEqual(expected[3])
-    expect(served.mock.calls.length > 0).toBe(isUpgraded)
-  }
+  const options = { node: 1, consistency: CONSISTENCY.all, pageSize: 2 }
+  expect(sorted(await intRows(cluster, "SELECT * FROM k.v", options))).toEqual(sorted(expected))
+  expect(await session.one("SELECT * FROM k.v WHERE p = 3")).toEqual(expected[3])
+  expect(served).toHaveBeenCalled()
 })
 
 forSeeds("a scan of a join is exact at QUORUM while one replica is stale", { all: 3, sample: [1, 2] }, async (seed) => {

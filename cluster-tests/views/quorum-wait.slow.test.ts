@@ -197,10 +197,3 @@ test("it does not wait for an index that cannot be built", async () => {
   await wait(session, "v", "1s")
   expect(await session.shown("v", QUORUM)).toEqual(["1 1 5"])
 })
-
-test("it is refused until every node is upgraded", async () => {
-  const session = await start()
-  const { cluster } = session
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null)
-  await expect(wait(session)).rejects.toThrow(/at QUORUM requires every node to be upgraded: 10.0.0.3/)
-})

@@ -1,13 +1,13 @@
 // Reads views with a read condition while their replicas differ and cells expire. The expected rows are computed from a
 // view without the condition, which has received the same writes.
-import { expect, vi } from "vitest"
+import { expect } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { type Values, ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { declineGroupScans } from "./declined-scans.ts"
 
 const CONDITIONS: readonly (readonly [string, (row: Values) => boolean])[] = [
   ["a IS NULL AND b IS NULL", ({ a, b }) => a === null && b === null],
@@ -38,10 +38,8 @@ forSeeds("read conditions apply to merged rows", { all: 3, sample: [1, 2, 3] }, 
     session.cluster.node(node).parts.hints.isPaused = true
   }
   await writeApart(session, random)
-  // Replicas do not scan groups beside an older member. This mixes pages that are scanned with pages that read rows.
-  vi.spyOn(session.cluster.node(1).metadata, "outdatedMember").mockImplementation((level) =>
-    level === FEATURE_LEVEL.readShortcuts && random.below(3) === 0 ? session.cluster.state.nodes[0]! : null,
-  )
+  // This mixes pages that are scanned with pages that read rows.
+  using _ = declineGroupScans(() => random.below(3) === 0)
   const nowSeconds = Math.floor(session.cluster.simulation.clock.nowMicros() / 1e6)
   for (const laterSeconds of [0, 1500, 2500]) await checkReads(session, random, holds, nowSeconds + laterSeconds)
   const ofOneReplica = await session.rows("SELECT * FROM k.every", { consistency: CONSISTENCY.one })

@@ -1,7 +1,7 @@
 // Compares SELECTs whose replicas omit hidden view entries or unselected collections with the same SELECTs without
 // omissions, while replicas differ, data expires, and files are flushed, compacted and lost.
 import { afterEach, beforeEach, expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { declineGroupScans } from "./declined-scans.ts"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
@@ -51,18 +51,20 @@ async function allPages(session: ViewSession, text: string, options: ClientOptio
   return rows
 }
 
-/** Reads on the general path, as a coordinator does while a member runs an older release. */
+/** Reads on the general path, without omissions and without scans of groups. */
 async function withoutOmissions(
   session: ViewSession,
   text: string,
   options: ClientOptions,
   node: number,
 ): Promise<Values[]> {
-  const { metadata, store } = session.cluster.node(node)
+  const { coordinator, store } = session.cluster.node(node).parts
+  const read = coordinator.read.bind(coordinator)
   const spies = [
-    vi
-      .spyOn(metadata, "outdatedMember")
-      .mockImplementation((level) => (level === FEATURE_LEVEL.readShortcuts ? session.cluster.state.nodes[0]! : null)),
+    vi.spyOn(coordinator, "read").mockImplementation((command, level, sink, completion) => {
+      read(command, level, Object.defineProperty(sink, "omissions", { value: undefined }), completion)
+    }),
+    declineGroupScans(() => true),
     vi.spyOn(store, "readDirect").mockReturnValue(false),
   ]
   const rows = await session.rows(text, options, node)

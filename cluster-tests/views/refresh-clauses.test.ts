@@ -1,7 +1,5 @@
 // Oracle's clauses in CREATE and ALTER, and the schedules that they stand for.
 import { expect, test } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import { maintenanceTexts } from "../../cql/views/stored/maintenance.ts"
 import { nextRefreshSeconds } from "../../data/views/refresh-times.ts"
@@ -56,18 +54,17 @@ test.each([
   expect(() => sandbox().run(`${ALTER} ${clause}`)).toThrow(message)
 })
 
-test("ALTER changes what its clauses name, and an older view then needs the release that has them", () => {
+test("ALTER changes what its clauses name", () => {
   const box = sandbox()
-  for (const [clause, options, isNew] of [
-    ["REFRESH ON COMMIT", "synchronous_updates = true", false],
-    ["REFRESH COMPLETE WITH ROWID", "synchronous_updates = true", false],
-    ["REFRESH NEXT TRUNC(SYSDATE) + 1", "refresh = {'every': '1d', 'at': '00:00'}", true],
-    ["REFRESH ON DEMAND ENABLE QUERY REWRITE", "query_rewrite = true,refresh = 'on_demand'", true],
-    ["DISABLE QUERY REWRITE WITH refresh = 'immediate'", "", false],
+  for (const [clause, options] of [
+    ["REFRESH ON COMMIT", "synchronous_updates = true"],
+    ["REFRESH COMPLETE WITH ROWID", "synchronous_updates = true"],
+    ["REFRESH NEXT TRUNC(SYSDATE) + 1", "refresh = {'every': '1d', 'at': '00:00'}"],
+    ["REFRESH ON DEMAND ENABLE QUERY REWRITE", "query_rewrite = true,refresh = 'on_demand'"],
+    ["DISABLE QUERY REWRITE WITH refresh = 'immediate'", ""],
   ]) {
     box.run(`${ALTER} ${clause}`)
     expect(maintenanceTexts(box.table("v")).join()).toBe(options)
-    expect(requiredRelease(box.descriptor).level >= FEATURE_LEVEL.refreshTimes).toBe(isNew)
   }
 })
 

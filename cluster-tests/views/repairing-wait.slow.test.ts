@@ -110,11 +110,8 @@ test("it fails if the view is dropped", async () => {
   await expect(waitAround(session, () => session.run("DROP KEYSPACE k"))).rejects.toThrow("'k.v' doesn't exist")
 })
 
-test("it is refused for a refreshed view, and until every node is upgraded", async () => {
+test("it is refused for a refreshed view", async () => {
   const session = await start()
-  const { cluster } = session
   await session.run("CREATE MATERIALIZED VIEW k.r REFRESH ON DEMAND AS SELECT p FROM k.t")
   await expect(session.run("WAIT FOR VIEW k.r USING TIMEOUT 1s WITH REPAIR")).rejects.toThrow("only through REFRESH")
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null)
-  await expect(session.run(WAIT)).rejects.toThrow(/WITH REPAIR requires every node to be upgraded: 10.0.0.3/)
 })

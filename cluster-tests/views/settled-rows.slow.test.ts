@@ -3,7 +3,6 @@ import { expect, onTestFinished, test, vi } from "vitest"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { pretendLevel } from "../simulated/older-nodes.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
@@ -69,13 +68,4 @@ test("a write whose repair fails times out", async () => {
   const send = network.send.bind(network)
   network.send = (to, lane, bytes) => bytes[0] === VERB.readRepair || send(to, lane, bytes)
   await expect(without(3, update("b = 2"))).rejects.toMatchObject({ writeType: "VIEW" })
-})
-
-test("beside an older member, acknowledgements have no digests and the view's query is refused", async () => {
-  const { session } = await start()
-  pretendLevel(session.cluster, 10)
-  const begin = vi.spyOn(session.cluster.node(1).parts.router, "begin")
-  await session.run(update("a = 1"), {}, 2)
-  expect(begin.mock.calls.filter(([verb]) => verb === VERB.writeAck).map(([, flags]) => flags)).toEqual([0])
-  await expect(session.run(QUERY, QUORUM)).rejects.toThrow(/one column outside .* until 10.0.0.3 is upgraded/)
 })

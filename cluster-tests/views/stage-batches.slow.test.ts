@@ -1,8 +1,6 @@
 // The work for scattered changes, counted at two sizes, and the rules of agreed updates (docs/internals/stages.md).
 import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { StageClaims } from "../../coordinator/views/stages/stage-claims.ts"
-import { StageVoter } from "../../coordinator/views/stages/stage-voter.ts"
 import type { Stage } from "../../coordinator/views/stages/stage.ts"
 import type { ViewSession } from "../simulated/view-session.ts"
 import { SETTLE_MS, countWork, expectTotals, startTotals, writeRows } from "./counted-views.ts"
@@ -93,17 +91,6 @@ test.for([1, 3])("a change during the claim keeps its mark on %i replicas", asyn
   await session.run(setTwo(0))
   await session.cluster.sleep(SETTLE_MS)
   expect(await session.rows("SELECT total FROM k.v")).toEqual([{ total: 4 }])
-})
-
-test("no replica is asked to vote while a node has an older release", async () => {
-  const session = await startTotals(5, 5, {})
-  const { running, state } = session.cluster
-  for (const { metadata } of running)
-    metadata.outdatedMember = (level) => (level >= FEATURE_LEVEL.damage ? state.nodes[2]! : null)
-  using vote = vi.spyOn(StageVoter.prototype, "vote")
-  await writeRows(session, 5, setTwo)
-  await expectTotals(session)
-  expect(vote).not.toHaveBeenCalled()
 })
 
 test.for([false, true])(

@@ -1,10 +1,6 @@
 // A view computes with the rules that are stored with it, whatever the node would choose for a new view.
 import { expect, test } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
-import { formatOf } from "../../node/admin/backup-manifest.ts"
-import { directoryFormatOf } from "../../node/support/identity.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { omitStamps } from "../simulated/older-nodes.ts"
@@ -22,8 +18,6 @@ async function withEdited(query: string, edit: (field: string, value: unknown) =
   omitStamps(original.cluster)
   await create(original, "v", query)
   const schema = original.cluster.node(1).metadata.current().schemaDescriptor
-  expect(requiredRelease(schema).level).toBe(FEATURE_LEVEL.damage)
-  expect([directoryFormatOf(schema), formatOf(schema, false)]).toEqual([7, 7])
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   await cluster.wait(cluster.startSchema(JSON.parse(JSON.stringify(schema, edit)) as SchemaDescriptor))
   const session = new ViewSession(cluster)

@@ -1,7 +1,6 @@
 // Tests that view scrubs compare digests and read only what differs, and that a range movement is followed by one scrub
 // of the ranges that moved. view-scrub.slow.test.ts checks that they find every kind of damage.
 import { afterEach, expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { ALL_BUCKETS, bucketOf, bucketsTouching } from "../../coordinator/cluster/ring-buckets.ts"
 import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
 import { AgreedRows } from "../../coordinator/views/scrub/agreed-row.ts"
@@ -139,21 +138,4 @@ test("moved buckets survive a restart and a repair that began earlier, and a mis
   expect(restarted.claim(7)).toMatchObject({ dirty: 0b101n, moved: 0b100n })
   await restarted.updateOwners(new Map([[7, { since: 9, before: 8, moved: 0n, lacking: null }]]))
   expect(restarted.of(7).dirty).toBe(ALL_BUCKETS)
-})
-
-test("while a member is outdated, a movement is followed by a scrub of every entry without digests", async () => {
-  const session = await ViewSession.start(20, {}, 1)
-  const { cluster } = session
-  await session.createView()
-  for (const node of [1, 2, 3]) await session.loseView(node)
-  await cluster.restart(4)
-  for (const { metadata } of cluster.running)
-    vi.spyOn(metadata, "outdatedMember").mockImplementation((level) =>
-      level >= FEATURE_LEVEL.largeClusters ? cluster.state.nodes[0]! : null,
-    )
-  const scans = vi.spyOn(DigestTask.prototype, "scan")
-  await session.run("WAIT FOR VIEW k.v")
-  expect(await session.shown("v")).toHaveLength(20)
-  expect(await scrub(cluster, "v", false)).toMatchObject({ ...NOTHING_FOUND, checked: 20 })
-  expect(scans).not.toHaveBeenCalled()
 })

@@ -1,6 +1,6 @@
 // Tests the automatic rebuild, after an upgrade, of views that follow an earlier release's rules. Their descriptors
 // come from a backup that commit 2aff1fc wrote.
-import { expect, test, vi } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { keyspaceElements } from "../../cql/describe/describe-elements.ts"
@@ -17,20 +17,19 @@ import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switc
 const BACKUP = storedDataOf("2aff1fc-views").files.get("backup/backup.json") as Buffer
 const OLD_SCHEMA = (JSON.parse(BACKUP.toString()) as { schema: SchemaDescriptor }).schema
 
-interface Mixed {
+interface Outdated {
   readonly cluster: SimulatedCluster
   readonly session: ViewSession
-  /** Stops pretending that node 3 runs the earlier release. */
-  readonly upgrade: () => void
+  /** Lets the rebuilds begin. */
+  readonly release: () => void
 }
 
-async function startMixed(): Promise<Mixed> {
+async function startOutdated(): Promise<Outdated> {
   const configure = (): object => ({ hasViewExtensions: true, tokensPerNode: 2 })
   const options = { seed: 1, nodes: 3, configure, warned: () => undefined }
   const cluster = await SimulatedCluster.start(options)
-  const spies = cluster.running.map(({ metadata }) =>
-    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null),
-  )
+  const held = vi.spyOn(ViewRebuilds.prototype, "follow").mockReturnValue()
+  onTestFinished(() => held.mockRestore())
   const keyspaces = OLD_SCHEMA.keyspaces.map((keyspace) => ({
     ...keyspace,
     replication: { ...keyspace.replication, replication_factor: "3" },
@@ -40,7 +39,12 @@ async function startMixed(): Promise<Mixed> {
   const session = new ViewSession(cluster)
   for (const statement of OUTDATED_ROWS) await session.run(statement)
   await cluster.sleep(2000)
-  return { cluster, session, upgrade: () => spies.forEach((spy) => spy.mockRestore()) }
+  const release = (): void => {
+    const latest = new Map(held.mock.calls.map(([snapshot], at) => [held.mock.contexts[at] as ViewRebuilds, snapshot]))
+    held.mockRestore()
+    for (const [rebuilds, snapshot] of latest) rebuilds.follow(snapshot)
+  }
+  return { cluster, session, release }
 }
 
 function namesOf(cluster: SimulatedCluster, suffix: string): string[] {
@@ -58,27 +62,13 @@ function untilSuccessors(cluster: SimulatedCluster): Promise<unknown> {
   return cluster.simulation.run(() => namesOf(cluster, "$new").includes("sent_per_shop$new"), { maxMs: 5000 })
 }
 
-test("while an older release is a member, views keep their rules, and new views that need the current rules are rejected", async () => {
-  const { cluster, session } = await startMixed()
-  await expectAnswers(cluster, "before")
-  expect(namesOf(cluster, "$new")).toEqual([])
-  const create = (definition: string): Promise<unknown> => session.run(`CREATE MATERIALIZED VIEW ks.v AS ${definition}`)
-  const refusal = `requires every node to be upgraded: ${cluster.state.nodes[2]?.listenAddress}`
-  await expect(create("SELECT count(*) FROM ks.orders GROUP BY price")).rejects.toThrow(refusal)
-  await expect(create("SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL GROUP BY shop")).rejects.toThrow(
-    refusal,
-  )
-  await expect(create("SELECT id AS i FROM ks.orders WHERE tags IS NOT NULL PRIMARY KEY (i)")).rejects.toThrow(refusal)
-  await expect(create("SELECT * FROM ks.sent PRIMARY KEY (id, shop)")).rejects.toThrow(refusal)
-  await create("SELECT * FROM ks.orders WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id)")
-})
-
 test("only affected views are rebuilt, and DESCRIBE prints statements that recreate them", async () => {
-  const { cluster, session, upgrade } = await startMixed()
+  const { cluster, session, release } = await startOutdated()
   const described = (): string[] =>
     keyspaceElements(cluster.node(1).metadata.current().schema.keyspaces.get("ks")!).map(({ text }) => text(true))
   const before = described()
-  upgrade()
+  await expectAnswers(cluster, "before")
+  release()
   await cluster.sleep(5000)
   await expectAnswers(cluster, "after")
   const kept = OLD_SCHEMA.keyspaces[0]?.tables.filter(
@@ -108,7 +98,7 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that recre
 })
 
 test("each read shows the old rows or the new ones, also when the leader is killed during the rebuild", async () => {
-  const { cluster, upgrade } = await startMixed()
+  const { cluster, release } = await startOutdated()
   const leader = cluster.running.find(({ metadata }) => metadata.isLeader)?.parts.self as number
   const readers = [1, 2, 3].filter((node) => node !== leader)
   const read = async (rounds: number): Promise<void> => {
@@ -125,7 +115,7 @@ test("each read shows the old rows or the new ones, also when the leader is kill
       await cluster.simulation.clock.sleep(40)
     }
   }
-  upgrade()
+  release()
   await untilSuccessors(cluster)
   cluster.kill(leader)
   await cluster.sleep(10_000)
@@ -137,8 +127,8 @@ test("each read shows the old rows or the new ones, also when the leader is kill
 })
 
 test("DROP, ALTER, TRUNCATE and writes during a rebuild take effect", async () => {
-  const { cluster, session, upgrade } = await startMixed()
-  upgrade()
+  const { cluster, session, release } = await startOutdated()
+  release()
   await untilSuccessors(cluster)
   // While a node is down, no replacement view (`name$new`) can finish its build.
   cluster.kill(3)
@@ -168,10 +158,10 @@ test("DROP, ALTER, TRUNCATE and writes during a rebuild take effect", async () =
 test.each(["SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.matched", "SELECT id FROM ks.sent"])(
   "a paged read that began before the switch ends with the rows from before: %s",
   async (query) => {
-    const { cluster, session, upgrade } = await startMixed()
+    const { cluster, session, release } = await startOutdated()
     let page = await session.run(query, { pageSize: 1 })
     const rows = [...page.rows]
-    upgrade()
+    release()
     await cluster.sleep(5000)
     expect(page.pagingState).not.toBeNull()
     while (page.pagingState !== null) {
@@ -184,8 +174,8 @@ test.each(["SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.m
 )
 
 test("a view that is given an option that Cassandra lacks begins to apply IS NOT NULL", async () => {
-  const { cluster, session, upgrade } = await startMixed()
-  upgrade()
+  const { cluster, session, release } = await startOutdated()
+  release()
   await session.run("CREATE MATERIALIZED VIEW ks.on_plain AS SELECT * FROM ks.plain PRIMARY KEY (id, shop)")
   const { warnings } = await session.run("ALTER MATERIALIZED VIEW ks.plain WITH synchronous_updates = true")
   expect(warnings).toEqual([expect.stringContaining("IS NOT NULL on shipped applies once the view has been rebuilt")])
@@ -196,9 +186,9 @@ test("a view that is given an option that Cassandra lacks begins to apply IS NOT
 })
 
 test("a table's snapshot from before the rebuild is imported under the current rules", async () => {
-  const { cluster, session, upgrade } = await startMixed()
+  const { cluster, session, release } = await startOutdated()
   for (const node of [1, 2, 3]) await operate(cluster, node, "snapshot", { tag: "before" })
-  upgrade()
+  release()
   await cluster.sleep(5000)
   await session.run("TRUNCATE ks.orders")
   const parameters = { keyspace: "ks", table: "orders", snapshot: "before" }
@@ -210,8 +200,8 @@ test("a table's snapshot from before the rebuild is imported under the current r
 })
 
 test("a rebuild can be paused, but not cancelled, and WAIT FOR VIEW names it", async () => {
-  const { cluster, session, upgrade } = await startMixed()
-  upgrade()
+  const { cluster, session, release } = await startOutdated()
+  release()
   await untilSuccessors(cluster)
   cluster.kill(3)
   await cluster.sleep(10_000)

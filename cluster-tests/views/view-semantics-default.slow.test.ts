@@ -1,13 +1,10 @@
 // The cluster's default semantics for new views (--view-semantics), and what keeps a view's own.
-import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
+import { expect, test } from "vitest"
 import type { ViewSemantics } from "../../data/schema/schema.ts"
 import { runControl } from "../../node/admin/controls.ts"
-import { MetadataService } from "../../node/metadata/metadata-service.ts"
-import { directoryFormatOf } from "../../node/support/identity.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
 
 const TOTALS = "SELECT a, count(*) AS n FROM k.t GROUP BY a"
 const CASSANDRA = "SELECT * FROM k.t WHERE a IS NOT NULL AND p IS NOT NULL PRIMARY KEY (a, p)"
@@ -61,8 +58,6 @@ test("all coordinators use the default of the last node that started with the op
     }
   }
   await expectDefault("sql")
-  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.purgeProof)).toContain("--view-semantics sql requires")
-  expect(directoryFormatOf(cluster.state.schema)).toBe(6)
   options.clear()
   await restart([1, 2, 3])
   await expectDefault("sql")
@@ -70,25 +65,6 @@ test("all coordinators use the default of the last node that started with the op
   options.set(1, "cql")
   await restart([1, 2, 3])
   await expectDefault("cql")
-  expect(whyTooOld(cluster.state.schema, FEATURE_LEVEL.sqlViews)).toBeNull()
-})
-
-test("the default and the option wait until every member is upgraded", async () => {
-  const outdated = vi.spyOn(MetadataService.prototype, "outdatedMember")
-  outdated.mockImplementation(function (this: MetadataService, level) {
-    return level > FEATURE_LEVEL.purgeProof ? this.state().nodes[0]! : null
-  })
-  const warnings: string[] = []
-  const configure = (): object => ({ viewSemantics: "sql" })
-  const session = await ViewSession.start(0, { nodes: 1, configure, warned: (_, line) => warnings.push(line) }, 1)
-  expect(warnings.join()).toContain("--view-semantics sql requires every node to be upgraded: 10.0.0.1")
-  expect(session.cluster.state.schema.viewSemantics).toBeUndefined()
-  await expect(semanticsOf(session, `${CASSANDRA} WITH semantics = 'sql'`)).rejects.toThrow(
-    "k.v requires every node to be upgraded: 10.0.0.1",
-  )
-  outdated.mockRestore()
-  await session.cluster.sleep(1000)
-  expect(await semanticsOf(session, TOTALS)).toBe("sql")
 })
 
 test.each(["cql", "sql"] as const)("DESCRIBE and a restore keep each view's semantics under %s", async (byDefault) => {
@@ -105,7 +81,7 @@ test.each(["cql", "sql"] as const)("DESCRIBE and a restore keep each view's sema
   const configure = (): object => ({ viewSemantics: other, hasViewExtensions: true })
   const target = await SimulatedCluster.start({ seed: 1, nodes: 1, configure })
   const { schemaDescriptor: schema, roles } = session.cluster.node(1).metadata.current()
-  const body = Buffer.from(JSON.stringify({ schema, roles }))
+  const body = restoreBody({ schema, roles })
   for (const step of ["restoretables", "restorerest"])
     await target.wait(runControl(target.node(1).parts, step, new URLSearchParams(), body))
   expect(["cql", "sql"].map((name) => target.table("k", name).view?.semantics)).toEqual([undefined, "sql"])

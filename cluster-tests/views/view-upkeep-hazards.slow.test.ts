@@ -5,6 +5,7 @@ import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
 import { BY_A, ViewSession } from "../simulated/view-session.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
 
 const ON_DEMAND = "WITH refresh = 'on_demand'"
 const ONE = { consistency: CONSISTENCY.one }
@@ -84,11 +85,7 @@ test("a restored on-demand view is read as of the restore, not as of its creatio
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const session = new ViewSession(cluster)
   const restore = async (step: string): Promise<unknown> =>
-    RESTORE_CONTROLS[step]!(
-      cluster.node(1).parts,
-      new URLSearchParams(),
-      Buffer.from(JSON.stringify({ schema, roles })),
-    )
+    RESTORE_CONTROLS[step]!(cluster.node(1).parts, new URLSearchParams(), restoreBody({ schema, roles }))
   await cluster.wait(restore("restoretables"))
   await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 1) USING TTL 5")
   await session.run("INSERT INTO k.t (p, a, b) VALUES (2, 2, 2)")

@@ -41,11 +41,11 @@ export interface Move {
   readonly isAborted?: true
   /** The reason why a node's work on the current step keeps failing, by node id. */
   readonly failures?: Readonly<Record<string, string>>
-  /** Nodes that take a snapshot before they clean up. Absent if a member runs an older release. */
+  /** Nodes that take a snapshot before they clean up. Absent if the change "nextStep" named none. */
   readonly dropped?: DroppedReplicas
   /** The epoch at which nodes that may have a last copy were added to `dropped`. It names their snapshots. */
   readonly lastCopiesSince?: Epoch
-  /** Set in the clean step. Requires FEATURE_LEVEL.viewHandovers. */
+  /** Set in the clean step. */
   readonly handovers?: readonly ViewHandover[]
 }
 
@@ -67,11 +67,11 @@ export interface MoveStart {
 
 export type MoveChange =
   | ({ readonly kind: "beginMove" } & MoveStart)
-  /** Starts one move for several nodes, all of the same kind. Requires FEATURE_LEVEL.largeClusters. */
+  /** Starts one move for several nodes, all of the same kind. */
   | { readonly kind: "beginJointMove"; readonly starts: readonly MoveStart[] }
-  /** Clears `awaitsJoiners`. Both require FEATURE_LEVEL.safeMoves. */
+  /** Clears `awaitsJoiners`. */
   | { readonly kind: "joinersUp"; readonly move: Epoch }
-  /** Switches reads back to the old owners, in order to abandon the move. Requires FEATURE_LEVEL.largeClusters. */
+  /** Switches reads back to the old owners, in order to abandon the move. */
   | { readonly kind: "revertSwitch"; readonly move: Epoch }
   /** Records that a node has finished the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
@@ -87,7 +87,6 @@ export type MoveChange =
   | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
   /** Cancels the move and keeps the old owners. Only allowed during the copy step, and not for a replication move. */
   | { readonly kind: "abandonMove"; readonly move: Epoch }
-  // The kinds below, and `dropped` above, require FEATURE_LEVEL.operations.
   /** Like `abandonMove`, but for every kind of move: it also reverts ALTER KEYSPACE and removenode. */
   | { readonly kind: "abortMove"; readonly move: Epoch }
   /** Replaces a dead node with a new one as part of a replication move that is in its copy step. */
@@ -113,7 +112,7 @@ export interface Ownership {
   readonly nodes: readonly NodeDescriptor[]
   /**
    * The previous replication options of each keyspace whose data is still moving after an ALTER KEYSPACE. Reads use
-   * them until the switch step. Absent in files written by older releases.
+   * them until the switch step. Stored metadata may lack the property.
    */
   readonly readReplications?: Readonly<Record<string, ReplicationOptions>>
 }

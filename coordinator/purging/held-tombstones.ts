@@ -15,7 +15,6 @@ const EXPLANATIONS: Readonly<Record<HoldReason, string>> = {
   down: "is down. Start it, replace it, or run nodetool removenode",
   full: "cannot store writes. Free some space on it",
   moving: "is gaining or losing a range. Let the movement finish, or run nodetool abortmovement",
-  outdated: "runs an older release. Upgrade it",
   failing: "made the last repair fail. See its log, then run nodetool repair",
   skew: "has a clock that is minutes behind this node's. Correct the one that is wrong",
   clock: "has a clock that jumped ahead. Correct it, or run nodetool confirmclock",

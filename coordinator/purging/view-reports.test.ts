@@ -15,7 +15,7 @@ test("reports reach a large cluster in rotation, but a lowered time reaches ever
   const proofs = new ViewProofs({
     self: 1,
     router: { handle: () => undefined, begin: () => new ByteWriter(64), send: (node: number) => sent.push(node) },
-    metadata: { current: () => snapshot, outdatedMember: () => null },
+    metadata: { current: () => snapshot },
     clock: { monotonicMs: () => nowMs, nowMicros: () => nowMs * 1000 },
     proofs: { provenAtMs: () => 0, provenBefore: () => provenSeconds },
     views: { backlogs: () => () => ({ rows: 0, inLog: 0 }), dirty: { of: () => ({ dirty: 0n }) } },

@@ -34,16 +34,13 @@ export class TrackedSelect implements Select, AggregatesSink {
   readonly #select: Select & AggregatesSink
   readonly #watch: ReadTracker
   readonly #nowSeconds: number
-  readonly #mayAskExpiry: boolean
 
-  /** `mayAskExpiry` is true if all replicas support `ReadCommand.wantsExpiry`. */
-  constructor(select: Select, watch: ReadTracker, nowSeconds: number, mayAskExpiry: boolean) {
+  constructor(select: Select, watch: ReadTracker, nowSeconds: number) {
     this.ignoresRangeTombstones = select.ignoresRangeTombstones === true
     this.omissions = select.omissions
     this.#select = select as Select & AggregatesSink
     this.#watch = watch
     this.#nowSeconds = nowSeconds
-    this.#mayAskExpiry = mayAskExpiry
   }
 
   next(): ReadCommand | null {
@@ -52,10 +49,7 @@ export class TrackedSelect implements Select, AggregatesSink {
     this.#watch.add?.(command)
     this.#command = command
     if (command.target.kind === "partition") this.#key = command.target.key
-    if (command.aggregateLevel === undefined) return command
-    if (this.#mayAskExpiry) return { ...command, wantsExpiry: true }
-    this.#note(this.#nowSeconds + 1, NO_BYTES)
-    return command
+    return command.aggregateLevel === undefined ? command : { ...command, wantsExpiry: true }
   }
 
   result(): ReturnType<Select["result"]> {

@@ -27,7 +27,7 @@ export class ReadNeeds {
     for (const { table, isScan } of sources) this.#add(existingTable(snapshot.schema, table.id), isScan)
   }
 
-  /** Whether the transaction needs the feature `serialReads`. */
+  /** Whether the transaction needs locks that writers take only on request. */
   get isExtended(): boolean {
     return this.wholeTables.size + this.lockedViews.size > 0
   }

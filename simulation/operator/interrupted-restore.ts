@@ -61,7 +61,7 @@ async function backUp(operator: Operator, tag: string): Promise<Request[]> {
       if (row !== null) rows.push(["restorerows", Buffer.from(row.mutation)])
   }
   const nodes = fleet.machines.map(({ hostId }) => ({ hostId }))
-  const definitions = Buffer.from(JSON.stringify({ schema, roles, takenAt: tag, nodes }))
+  const definitions = Buffer.from(JSON.stringify({ schema, roles, takenAt: tag, nodes, bytes: [] }))
   return [["restoretables", definitions], ...rows, ["restorerest", definitions]]
 }
 

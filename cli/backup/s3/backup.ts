@@ -56,7 +56,6 @@ async function backUpWithout(
   try {
     const { manifest: whole, heldMs, clusterId } = await snapshotCluster(nodes, tagOf(id), THIS_MACHINE, acceptsLoss)
     const manifest = takenWithDamage(whole, damaged, acceptsLoss)
-    if (clusterId === null) throw new Error("A backup to S3 requires every node to be upgraded: use a directory")
     await writeRecord(store, recordKey(id, "snapshot"), { clusterId, manifest } satisfies SnapshotRecord)
     console.log(`Started backup ${id}`)
     try {

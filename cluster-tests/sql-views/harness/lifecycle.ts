@@ -1,7 +1,6 @@
 // What must work for every view, from CREATE to DROP. The steps run in order on one cluster of three nodes, and each
 // covers all of a feature's examples.
-import { expect, vi } from "vitest"
-import { OWN_FEATURE_LEVEL } from "../../../coordinator/cluster/features.ts"
+import { expect } from "vitest"
 import { InvalidRequestError, SyntaxError } from "../../../cql/errors.ts"
 import type { TableId } from "../../../data/schema/schema.ts"
 import { run as password } from "../../../node/security/password-job.ts"
@@ -41,7 +40,7 @@ export async function runLifecycle(feature: Feature): Promise<void> {
   await cluster.wait(
     session.run(["DROP KEYSPACE ks", `CREATE KEYSPACE ks WITH ${replication(3)}`, ...tables.map(createTable)]),
   )
-  for (const step of [olderNode, backfill, introspection, repair, permissions, waitForView, restart, truncate, drop]) {
+  for (const step of [backfill, introspection, repair, permissions, waitForView, restart, truncate, drop]) {
     await cluster.wait(step(run)).catch((error: Error) => {
       error.message = `step ${step.name}: ${error.message}`
       throw error
@@ -80,18 +79,6 @@ async function introspection({ session, set }: Run): Promise<void> {
   await checkSystemSchema(session, set)
   await checkDescribe(session, set)
   await checkExplain(session, set)
-}
-
-async function olderNode({ feature, session }: Run): Promise<void> {
-  const old = session.cluster.state.nodes[2]!
-  using _ = vi
-    .spyOn(session.cluster.node(session.nodes[0]!).metadata, "outdatedMember")
-    .mockImplementation((level) => (level >= OWN_FEATURE_LEVEL ? old : null))
-  for (const view of feature.examples) {
-    if (feature.examples.some(({ name }) => mentions(view, name))) continue
-    const outcome = await session.send(createStatement(view)).then(() => "created", String)
-    expect(outcome, view.name).toMatch(`requires every node to be upgraded: ${old.listenAddress}`)
-  }
 }
 
 async function repair({ session, set, storage }: Run): Promise<void> {

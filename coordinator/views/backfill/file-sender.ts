@@ -65,12 +65,12 @@ export class FileSender {
   /** The replicas that have failed since the last delivered run, with the times at which that was logged. */
   readonly #failed = new Map<NodeId, number>()
 
-  /** Begins with the job's range `index`. `run` must follow. */
-  constructor(deps: FileSenderDeps, base: TableSchema, job: SendJob, index: number) {
+  /** `run` must follow. */
+  constructor(deps: FileSenderDeps, base: TableSchema, job: SendJob) {
     this.#deps = deps
     this.#job = job
     this.#scan = new EntryScan(deps, base.id, job.view.id, job.ranges)
-    this.#scan.rows.position = { index, after: null }
+    this.#scan.rows.position = { index: 0, after: null }
   }
 
   /** Resolves with true once all entries are delivered, and with false if the job is no longer wanted. */

@@ -25,7 +25,7 @@ import { encodeObligation } from "../entries/obligation.ts"
 import type { Outbox } from "../outbox/outbox.ts"
 
 /** The most obligations that a build has pending. */
-export const MAX_OPEN = 2000
+const MAX_OPEN = 2000
 
 type ViewKey = ReturnType<FailedRows["keysToNotify"]>[number]
 
@@ -90,7 +90,7 @@ export class ViewEntries implements EntrySource {
 }
 
 /** Sends the entry as a write would. Resolves once all view replicas have it. */
-export function sendAsUpdate(
+function sendAsUpdate(
   outbox: Outbox,
   { base, view }: Pick<ViewEntries, "base" | "view">,
   { key, row }: KeyedRow,

@@ -20,16 +20,12 @@ import { closedBeforeMs, firstYoungerMs, undecidedFromMs } from "../stages/closi
 /** A row that a client wrote just before the view was created may have a timestamp this far ahead. */
 const KEPT_SKEW_MS = 1000
 
-/**
- * Returns the record under which the view may begin to write. `before` is that of any earlier view or version. `lossCause`
- * is listed for the time since a restored backup.
- */
+/** Returns the record under which the view may begin to write. `before` is that of any earlier view or version. */
 export function attachedRecord(
   before: FillRecord | undefined,
   view: FillingView,
   schema: Schema,
   nowMs: number,
-  lossCause: ListedInterval["cause"],
 ): FillRecord {
   const { untilSeconds, bucket } = view.view.fills
   const buckets = bucketsOf(view)
@@ -50,7 +46,7 @@ export function attachedRecord(
   const unchecked = interval(before.floorMs, floorMs, "behind")
   const { longer: _, backupMs = undecidedFromMs(before), ...closed } = closedRecord(before, floorMs, unchecked)
   const endMs = buckets.endOf(nowMs)
-  const lost = before.version === "" ? interval(buckets.startOf(backupMs), endMs, lossCause) : []
+  const lost = before.version === "" ? interval(buckets.startOf(backupMs), endMs, "lost") : []
   // A shorter `until` takes effect after a wait, so that the buckets in between are complete.
   const earlierSeconds = Math.min(closed.untilSeconds, build.reachSeconds ?? Infinity)
   // The open rows of other buckets stand for no row of the view.

@@ -48,7 +48,7 @@ export function reachableStatus(
   isQuorum: boolean,
   nowMs: number,
 ): Record<string, string | number | null> {
-  const status = viewStatus(snapshot, view, reachable, nowMs, true)
+  const status = viewStatus(snapshot, view, reachable, nowMs)
   const sizes = [...reachable.values()].flatMap((answer) => answer.sizes?.[view.id] ?? [])
   const size = sizes.length === reachable.size ? totalSize(sizes) : null
   const absent = [...answers.keys()].filter((node) => !reachable.has(node))

@@ -44,7 +44,6 @@ export function viewStatus(
   view: TableSchema,
   answers: Responses<NodeReport>,
   nowMs: number,
-  hasSerialReads: boolean,
 ): Record<string, string | number | null> {
   const chain = storedChain(snapshot, view)
   const stored = chain.filter((each) => !isResult(each))
@@ -100,7 +99,7 @@ export function viewStatus(
     mismatches_stale: stale,
     mismatches_hiding: hiding,
     held_entries: sum("held"),
-    guarantee: guaranteeOf(view, snapshot.schema, hasSerialReads),
+    guarantee: guaranteeOf(view, snapshot.schema),
     semantics: semanticsOf(view.view),
     release: releaseOf(view.descriptor, (baseTableOf(snapshot, view) as TableSchema).descriptor),
     replacement_job: rebuild?.kind === "replace" ? jobId("build", rebuild.head) : null,

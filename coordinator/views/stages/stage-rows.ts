@@ -274,12 +274,7 @@ export class StageRows {
       ),
     )
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
-    const select = new TrackedSelect(
-      bound,
-      refreshedSeconds === null ? tracker : { input: tracker.input },
-      nowSeconds,
-      true,
-    )
+    const select = new TrackedSelect(bound, refreshedSeconds === null ? tracker : { input: tracker.input }, nowSeconds)
     const budget = new TurnBudget(clock, INPUT_ROWS_PER_TURN)
     const next = (): ReadCommand | null => withParameters(this.#parameters, () => select.next())
     for (let command = next(), charged = 0; command !== null; command = next()) {
