@@ -5,7 +5,7 @@
 import { parseRanges } from "../../data/ring/range-set.ts"
 import { type Target, askNode } from "../../node/admin/admin-client.ts"
 import type { DamagedSSTable } from "../../node/admin/backup-manifest.ts"
-import { NEW_FILES_SNAPSHOT_FORMAT, type SnapshotInfo } from "../../storage/directory/snapshots.ts"
+import { SNAPSHOT_FORMAT, type SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import { withLost } from "../../storage/snapshot-sources.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
 import type { Damage } from "./backup-sources.ts"
@@ -14,7 +14,7 @@ import { damagedReplica } from "./damaged-replicas.ts"
 import type { BackupFile } from "./s3/format.ts"
 
 export function hasLaterFormat({ format }: SnapshotInfo): boolean {
-  return format > NEW_FILES_SNAPSHOT_FORMAT
+  return format > SNAPSHOT_FORMAT
 }
 
 /** Lets the nodes check those of the files that have a later format. Returns the damage that is not yet recorded. */

@@ -50,7 +50,7 @@ const PARTS: Readonly<Record<string, string>> = {
   "cql/views":
     "choose-plan.ts written-key compile.ts unique-keys.ts unique refusals.ts draft.ts resolve lower clock emit place rewrite bind query limits.ts stored plan",
   storage:
-    "open-store.ts open-log.ts store.ts store-operations.ts converted-files.ts snapshot-rows.ts snapshot-cursor.ts snapshot-columns.ts snapshot-sources.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
+    "open-store.ts open-log.ts store.ts store-operations.ts snapshot-rows.ts snapshot-cursor.ts snapshot-columns.ts snapshot-sources.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }
 
 const isTest = (file: string): boolean => /\.(test|bench)\.ts$/.test(file)

@@ -57,7 +57,7 @@ export interface IncomingSegment {
 }
 
 export interface BlockStreams {
-  /** The highest SSTable version to ask a source for. Sources before 0.7.0 decline any but their own. */
+  /** The highest SSTable version to ask a source for. */
   format(): number
   /** Resolves when every write that was applied before the call is in an SSTable. */
   flush(table: TableId): Promise<void>

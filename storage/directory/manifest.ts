@@ -12,14 +12,13 @@
 // one. Both files have this layout:
 //
 //   0    u32  magic     "BLVm"
-//   4    u32  version   3; 4 when it has a base; 5 while a table has marks, which older releases would ignore
+//   4    u32  version   5
 //   8    u32  length    of the text
 //   12   u32  crc       of the text
 //   16   text           JSON, see StoredState
 //
-// Version 1 had only SSTable numbers. Version 2 adds each SSTable's level and arrival time, and each table's purge
-// state. Version 3 adds the last durable commit log segment, and version 4 the base. Versions 1 and 2 are rejected,
-// because they do not record when the data arrived or which segments were released.
+// Versions 3 and 4 are read in the same way: version 4 has no marks, and version 3 has no base either. Versions 1 and 2
+// are rejected, because they do not record when the data arrived or which segments were released.
 //
 // Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 210 bytes each, and
 // 90 more for each arrival group and 80 for each repair baseline.
@@ -38,9 +37,8 @@ import type { ManifestWitness } from "./manifest-witness.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 
 const MAGIC = 0x424c566d
-const VERSION = 3
-const VERSION_WITH_BASE = 4
-const VERSION_WITH_MARKS = 5
+const VERSION = 5
+const OLDEST_VERSION = 3
 const HEADER_BYTES = 16
 
 /** Identifies an SSTable, and says what is lost with it. Serialized as JSON; property names are part of the format. */
@@ -244,10 +242,9 @@ export class Manifest {
       if (state === null) return
       const sequence = Math.max(this.#origin.sequence, this.#witness?.found.sequence ?? 0) + 1
       const stored = { ...diffFromBase(state, this.#base), origin: { ...this.#origin, sequence } }
-      const isMarked = state.tables.some(({ damage }) => damage !== undefined)
       let mayBeRenamed = false
       try {
-        await writeWhole(this.#disk, this.#path, encode(stored, isMarked, this.#out), () => {
+        await writeWhole(this.#disk, this.#path, encode(stored, this.#out), () => {
           mayBeRenamed = true
         })
       } catch (error) {
@@ -338,13 +335,13 @@ export function withTable(
 }
 
 /** The result is valid until `out` is used again. */
-export function encode(state: StoredState, isMarked = false, out: ByteWriter = new ByteWriter()): Buffer {
+export function encode(state: StoredState, out: ByteWriter = new ByteWriter()): Buffer {
   out.reset()
   out.grow(HEADER_BYTES)
   writeManifestText(state, out)
   const [bytes, text] = [out.view(), out.view(HEADER_BYTES)]
   bytes.writeUInt32BE(MAGIC, 0)
-  bytes.writeUInt32BE(isMarked ? VERSION_WITH_MARKS : state.base === undefined ? VERSION : VERSION_WITH_BASE, 4)
+  bytes.writeUInt32BE(VERSION, 4)
   bytes.writeUInt32BE(text.length, 8)
   bytes.writeUInt32BE(crc32(text), 12)
   return bytes
@@ -354,9 +351,9 @@ export function decode(bytes: Buffer, path: string): StoredState {
   if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC)
     throw new CorruptFileError(path, 0, "expected a manifest")
   const version = bytes.readUInt32BE(4)
-  if (version < VERSION || version > VERSION_WITH_MARKS) {
-    const message = `${path} has version ${version}; this version reads ${VERSION} to ${VERSION_WITH_MARKS}`
-    throw new DataDirectoryError(version < VERSION ? "older_format" : "newer_format", message)
+  if (version < OLDEST_VERSION || version > VERSION) {
+    const message = `${path} has version ${version}; this version reads ${OLDEST_VERSION} to ${VERSION}`
+    throw new DataDirectoryError(version < OLDEST_VERSION ? "older_format" : "newer_format", message)
   }
   const length = bytes.readUInt32BE(8)
   const text = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length)

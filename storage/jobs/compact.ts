@@ -37,7 +37,6 @@ export interface CompactSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
   readonly maxBlockBytes?: number
-  readonly maxVersion?: number
   /** The paths of the input SSTables, newest first. */
   readonly inputs: readonly string[]
   readonly identities?: Identities
@@ -99,7 +98,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     }
     if (spec.owned !== undefined) return await cleanUp(spec, spec.owned, inputs, disk, pause)
     const purger = spec.purge === null ? null : new Purger(table, spec.purge, outside)
-    const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion)
+    const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
     const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
     output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten, arrivals)
@@ -131,7 +130,7 @@ async function cleanUp(
   const { directory, firstNumber: number } = spec.output
   const path = sstablePath(directory, number)
   const options = {
-    ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion),
+    ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes),
     dictionary: input.dictionary,
   }
   const summary = await copyOwned(cleanup, () => new SSTableWriter(disk, path, options)).catch((error: unknown) => {

@@ -20,7 +20,6 @@ export interface FlushSpec extends FlushFiles {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
   readonly maxBlockBytes?: number
-  readonly maxVersion?: number
   readonly slabs: readonly SharedArrayBuffer[]
   readonly shards: PartitionIndexShards
 }
@@ -38,7 +37,7 @@ export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Pro
   const table = resolveTable(spec.table)
   const arena = SlabArena.attach(spec.slabs)
   const memtable = { arena, rows: new RowVector(arena, table.compareClustering) }
-  const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion)
+  const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
   const output = new FlushOutput(disk, spec, options)
   try {
     for (const shard of spec.shards) {

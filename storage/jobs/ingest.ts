@@ -13,7 +13,6 @@ import { run as flush } from "./flush.ts"
 export interface IngestSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
-  readonly maxVersion?: number
   /** Each buffer holds complete mutations for this table only, concatenated. */
   readonly mutations: readonly Uint8Array<SharedArrayBuffer>[]
   /**

@@ -21,7 +21,6 @@ export interface SortSpec {
   /** See `EntrySorter.sort`. No block has tokens of two parts. */
   readonly ends: readonly Token[]
   readonly maxBlockBytes: number
-  readonly maxVersion: number
 }
 
 export interface SortResult {
@@ -104,7 +103,6 @@ class GroupWriter {
 class BlockEncoder {
   readonly #ends: readonly Token[]
   readonly #compression: Compression
-  readonly #maxVersion: number
   readonly #block = new ByteWriter(16 << 10)
   readonly #out = new ByteWriter()
   readonly #sizes: number[][]
@@ -114,10 +112,9 @@ class BlockEncoder {
   #partitions = 0
   #mayExpire = false
 
-  constructor({ table, ends, maxBlockBytes, maxVersion }: SortSpec) {
+  constructor({ table, ends, maxBlockBytes }: SortSpec) {
     this.#ends = ends
     this.#compression = writerOptions(table, null, maxBlockBytes).compression
-    this.#maxVersion = maxVersion
     this.#sizes = ends.map(() => [])
   }
 
@@ -160,7 +157,7 @@ class BlockEncoder {
     const block = this.#block
     block.uint16(this.#entries)
     block.uint16(this.#partitions)
-    const context = { maxVersion: this.#maxVersion, dictionary: this.#dictionary, hasExpiringCells: this.#mayExpire }
+    const context = { dictionary: this.#dictionary, hasExpiringCells: this.#mayExpire }
     const extra = tableBytes(this.#entries, this.#partitions)
     this.#sizes[this.#part]?.push(storeBlock(block.view(), extra, this.#compression, context, this.#out))
     this.#dictionary ??= Buffer.from(block.view(Math.max(block.length - DICTIONARY_BYTES, 0)))

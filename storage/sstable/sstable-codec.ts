@@ -29,7 +29,6 @@ import {
 import { CorruptionError, type ByteWriter } from "../../data/support/bytes.ts"
 import type { BlockCache } from "./block-cache.ts"
 import { makeTimesAbsolute, makeTimesRelative } from "./relative-times.ts"
-import { COMPATIBLE_VERSION, SSTABLE_VERSION } from "./sstable-format.ts"
 import { zstdCompressWith, zstdDecompressWith } from "./zstd-dictionary.ts"
 
 export const STORED_BLOCK_HEADER_BYTES = 12
@@ -76,8 +75,6 @@ export interface Compression {
 
 /** What a data block can use to compress better. */
 export interface BlockContext {
-  /** The highest version that the file may get. */
-  readonly maxVersion: number
   /** Null for the first block. */
   readonly dictionary: Buffer | null
   readonly hasExpiringCells: boolean
@@ -124,11 +121,10 @@ export function storeBlock(
   context: BlockContext | null,
   out: ByteWriter,
 ): number {
-  const isCurrent = context?.maxVersion === SSTABLE_VERSION
-  const isRelative = isCurrent && context.hasExpiringCells && compression.codec !== CODEC.none
+  const isRelative = context?.hasExpiringCells === true && compression.codec !== CODEC.none
   if (isRelative) makeTimesRelative(block)
   const dictionary = block.length <= LZ4_MAX_BYTES ? (context?.dictionary ?? null) : null
-  const codec = codecFor(compression.codec, dictionary !== null, isCurrent)
+  const codec = codecFor(compression.codec, dictionary !== null)
   const compressed = compress(block, codec, compression.level, dictionary)
   const isSmaller = compressed.length * compression.minRatio < block.length
   const content = isSmaller ? compressed : block
@@ -141,11 +137,6 @@ export function storeBlock(
   bytes.set(content, at + STORED_BLOCK_HEADER_BYTES)
   bytes.writeUInt32BE(crc32(bytes.subarray(at + 4, at + size)), at)
   return size
-}
-
-/** Returns the lowest version of a file that may hold the stored block at `at`. */
-export function versionOfBlock(bytes: Buffer, at: number): number {
-  return (bytes[at + 8] as number) > CODEC.lz4WithDictionary ? SSTABLE_VERSION : COMPATIBLE_VERSION
 }
 
 /** Returns the space that must be reserved after the block in memory, for its lookup tables. */
@@ -205,11 +196,11 @@ export function loadBlock(
   }
 }
 
-function codecFor(wanted: Codec, hasDictionary: boolean, isCurrent: boolean): Codec {
+function codecFor(wanted: Codec, hasDictionary: boolean): Codec {
   if (wanted === CODEC.lz4 || wanted === CODEC.lz4WithDictionary)
     return hasDictionary ? CODEC.lz4WithDictionary : CODEC.lz4
   if (wanted === CODEC.zstd || wanted === CODEC.zstdWithDictionary)
-    return hasDictionary && isCurrent ? CODEC.zstdWithDictionary : CODEC.zstd
+    return hasDictionary ? CODEC.zstdWithDictionary : CODEC.zstd
   return wanted
 }
 

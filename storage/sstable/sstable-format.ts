@@ -57,7 +57,7 @@
 // The file is written under a temporary name, synced and renamed, and then its directory is synced. A file with its
 // final name is therefore complete.
 //
-// Version 3 lacks codec 6 and relative times. A file that uses neither still gets that version, for older releases.
+// Version 3 lacks codec 6 and relative times. Its blocks are valid in version 4, so streaming copies them.
 // Version 2 can still be read; it has no filter blocks, so its whole filter stays in memory. Version 1, with a single
 // in-memory index, is rejected, as is any version above 4. testdata/sstable.hex is an annotated example.
 //
@@ -66,7 +66,6 @@
 //
 // Drawbacks:
 // - The summary and the filter directory stay in memory while the file is open (0.025% of a file of small rows).
-// - The header is written with the first 256 KiB. If those need only version 3, the later blocks must do with it too.
 // - An index entry repeats the whole key.
 // - A partition's range tombstones precede its rows, so reading a page from its middle reads all of them.
 // - A corrupt data block loses all of its entries, and a corrupt index block loses half a megabyte of data.
@@ -74,8 +73,6 @@ import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/support/bytes.ts"
 
 export const SSTABLE_VERSION = 4
-/** The version that every release since 0.2.0 reads. */
-export const COMPATIBLE_VERSION = 3
 const OLDEST_VERSION = 2
 export const SSTABLE_MAGIC = 0x424c5674
 export const FILE_HEADER_BYTES = 8
@@ -171,10 +168,10 @@ export interface Footer {
   readonly blocks: number
 }
 
-export function encodeFileHeader(version: number): Buffer {
+export function encodeFileHeader(): Buffer {
   const header = Buffer.alloc(FILE_HEADER_BYTES)
   header.writeUInt32BE(SSTABLE_MAGIC, 0)
-  header[4] = version
+  header[4] = SSTABLE_VERSION
   return header
 }
 

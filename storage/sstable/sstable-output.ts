@@ -9,7 +9,6 @@ export function writerOptions(
   descriptor: TableDescriptor,
   partitionLimits: PartitionMeasures | null = null,
   maxBlockBytes = Infinity,
-  maxVersion?: number,
 ): SSTableWriterOptions {
   const { options } = descriptor
   const compression = compressionOf(options.compression)
@@ -22,6 +21,5 @@ export function writerOptions(
       .filter((column) => column.hidden === "witness" || column.hidden === "interval")
       .map(({ id }) => id),
     partitionLimits,
-    maxVersion,
   }
 }

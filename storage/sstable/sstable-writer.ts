@@ -15,7 +15,6 @@ import { FilterWriter } from "./filter-writer.ts"
 import { PartitionMeter } from "./partition-sizes.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import {
-  COMPATIBLE_VERSION,
   DELETION_BYTES,
   FOOTER_BYTES,
   INDEX_ENTRY_BYTES,
@@ -30,14 +29,7 @@ import {
   encodeFooter,
   encodeSection,
 } from "./sstable-format.ts"
-import {
-  type BlockContext,
-  CODEC,
-  type Compression,
-  DICTIONARY_BYTES,
-  storeBlock,
-  versionOfBlock,
-} from "./sstable-codec.ts"
+import { type BlockContext, CODEC, type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
 import { tableBytes } from "./sstable-block.ts"
 import { StatisticsCollector } from "./sstable-statistics.ts"
 
@@ -59,8 +51,6 @@ export interface SSTableWriterOptions {
   readonly partitionLimits?: PartitionMeasures | null
   /** The dictionary of the SSTable whose stored blocks are copied. */
   readonly dictionary?: Buffer
-  /** The highest version that the file may get. The default is COMPATIBLE_VERSION. */
-  readonly maxVersion?: number | undefined
 }
 
 export interface SSTableSummary {
@@ -91,9 +81,6 @@ export class SSTableWriter {
   #dictionary: Buffer | null
   /** True between `beginStoredBlock` and `endStoredBlock`. */
   #isCopyingBlock = false
-  /** The version that the blocks so far need. It is final once the header has left the output buffer. */
-  #version = COMPATIBLE_VERSION
-  #maxVersion: number
   /** The number of expiring cells before the current block. */
   #expiringCells = 0
   #blocks = 0
@@ -112,12 +99,11 @@ export class SSTableWriter {
     this.#path = path
     this.#options = options
     this.#dictionary = options.dictionary ?? null
-    this.#maxVersion = options.maxVersion ?? COMPATIBLE_VERSION
     this.#statistics = new StatisticsCollector(options.compareClustering, options.annotations)
     this.#meter = new PartitionMeter(options.partitionLimits ?? null)
     this.#filters = new FilterWriter(options.bloomFilterFpChance)
     this.#file = disk.appendFile(this.#temporaryPath, { truncateTo: 0 })
-    this.#append(encodeFileHeader(this.#version))
+    this.#append(encodeFileHeader())
   }
 
   get #temporaryPath(): string {
@@ -163,10 +149,10 @@ export class SSTableWriter {
     this.#isCopyingBlock = true
   }
 
-  /** Writes the block in its stored form, instead of compressing the entries again, if the file's version allows it. */
+  /** Writes the block in its stored form, instead of compressing the entries again. */
   endStoredBlock(stored: Buffer): void {
     this.#isCopyingBlock = false
-    this.#endBlock(versionOfBlock(stored, 0) <= this.#maxVersion ? stored : null)
+    this.#endBlock(stored)
   }
 
   /** Copies the encoded static row, range tombstone or row at offset `at` into the current partition. */
@@ -349,7 +335,7 @@ export class SSTableWriter {
     const at = this.#out.length
     if (stored === null) {
       const hasExpiringCells = expiringCells > this.#expiringCells
-      const context: BlockContext = { maxVersion: this.#maxVersion, dictionary: this.#dictionary, hasExpiringCells }
+      const context: BlockContext = { dictionary: this.#dictionary, hasExpiringCells }
       const extra = tableBytes(this.#entryCount, this.#partitionCount)
       storeBlock(block.view(), extra, this.#options.compression, context, this.#out)
     } else {
@@ -357,7 +343,6 @@ export class SSTableWriter {
       this.#out.bytes(stored)
     }
     this.#expiringCells = expiringCells
-    this.#version = Math.max(this.#version, versionOfBlock(this.#out.buffer, at))
     this.#index.patchUint32(this.#storedSizeAt, this.#out.length - at)
     this.#appended(this.#out.length - at)
     // The dictionary is a sample of the table's rows. With it, small blocks compress nearly as well as large ones.
@@ -419,10 +404,6 @@ export class SSTableWriter {
   }
 
   #writeOut(): void {
-    if (this.#offset === this.#out.length) {
-      encodeFileHeader(this.#version).copy(this.#out.buffer)
-      this.#maxVersion = this.#version
-    }
     this.#file.write(this.#out.view())
     this.#unsynced += this.#out.length
     this.#out.reset()

@@ -29,7 +29,6 @@ async function write(codec: Codec): Promise<Written> {
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("tables")
   const writer = new SSTableWriter(disk, PATH, {
-    maxVersion: codec === CODEC.zstdWithDictionary ? 4 : 3,
     compression: { codec, level: 3, blockBytes: DEFAULT_BLOCK_BYTES, minRatio: 1.1 },
     bloomFilterFpChance: 0.01,
     compareClustering: TABLE.compareClustering,

@@ -73,14 +73,13 @@ test("a file that returns lacks the ranges of the cleanup that it missed", async
   expect(machine.disk.exists(PATH)).toBe(false)
 })
 
-test("the manifest has a version that older releases refuse, until TRUNCATE ends the marks", async () => {
+test("TRUNCATE ends the marks, and removes the quarantined files", async () => {
   const { machine, store } = await filled()
-  const version = (): number => machine.disk.contents("data/manifest").readUInt32BE(4)
   machine.disk.corrupt(PATH, 30)
   await machine.settle(store.operations.verify([TABLE.id]))
-  expect(version()).toBe(5)
+  expect(store.damage.tables.size).toBe(1)
   await machine.settle(store.truncate(TABLE.id))
-  expect([version(), store.damage.tables.size, machine.disk.list("data/tables/1000")]).toEqual([3, 0, []])
+  expect([store.damage.tables.size, machine.disk.list("data/tables/1000")]).toEqual([0, []])
 })
 
 test.for([0, -1])("the missing commit log segment at %i is marked once", async (index) => {
