@@ -13,7 +13,6 @@ export interface ListedMember {
   readonly state: string
   readonly owns: number | null
   readonly loadBytes: number | null
-  /** Older releases send neither this field nor `isClockSkewed`. */
-  readonly clockSkewMs?: number | null
-  readonly isClockSkewed?: boolean
+  readonly clockSkewMs: number | null
+  readonly isClockSkewed: boolean
 }

@@ -1,5 +1,5 @@
 // Finds the nodes of a machine through the admin port of one of them, which relays to the others.
-import { type Target, UnknownRouteError, UnreachableError, askRoute } from "../../node/admin/admin-client.ts"
+import { type Target, UnreachableError, askRoute } from "../../node/admin/admin-client.ts"
 import type { MachineReport } from "../../node/admin/machine-report.ts"
 
 const TIMEOUT_MS = 10_000
@@ -11,24 +11,19 @@ export interface MachineNode {
   readonly target: Target
 }
 
-/** Resolves with null if the node's release has no such report. */
+/** Resolves with null for a simulated target, which has no routes. */
 export async function machineReportOf(
   target: Target,
   query = "",
   timeoutMs = TIMEOUT_MS,
 ): Promise<MachineReport | null> {
   if (target.send !== undefined) return null
-  try {
-    return (await askRoute(
-      target,
-      `/machine${query}`,
-      undefined,
-      AbortSignal.timeout(timeoutMs),
-    )) as unknown as MachineReport
-  } catch (error) {
-    if (error instanceof UnknownRouteError) return null
-    throw error
-  }
+  return (await askRoute(
+    target,
+    `/machine${query}`,
+    undefined,
+    AbortSignal.timeout(timeoutMs),
+  )) as unknown as MachineReport
 }
 
 /** Lists the nodes that were started with the node at `target`, including that node. */
@@ -50,7 +45,7 @@ export async function findSiblings(
     targets.map(async (target) => {
       const report = await machineReportOf(target).catch(nullIfUnreachable)
       if (report === null) return []
-      const { index, left = [] } = report
+      const { index, left } = report
       return machineNodes(target, report).filter((_, at) => at !== index && !left.includes(at))
     }),
   )

@@ -16,7 +16,7 @@ test("a node that has just closed an idle connection is still reachable, and one
 })
 
 test.each([
-  ['{"error": "the token is missing or wrong"}', "runs a release before 0.7.0"],
+  ['{"error": "the token is missing or wrong"}', "has no admin token"],
   ['{"challenge": "any"}', "is another node, or has another token"],
   ["<html>", "not that of an admin port"],
 ])("an endpoint that answers %s gets the token only if it is named", async (refusal, reason) => {

@@ -61,7 +61,7 @@ export async function reachableNodes(targets: readonly Target[], flag = "--hosts
   const absent = absentFrom(statuses)
   const up = absent.find(({ isUp }) => isUp)
   if (up !== undefined) {
-    const advice = `${flag} must name each of the ${statuses[0]?.members.length} nodes of one cluster once, or from 0.6.0 on one node of each machine`
+    const advice = `${flag} must name each of the ${statuses[0]?.members.length} nodes of one cluster once, or one node of each machine`
     const fault = `${formatEndpoint(up.address, up.port)} is up, but its admin port was not reached`
     throw new Error([fault, advice, ...failures].join("; "))
   }

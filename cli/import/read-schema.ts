@@ -88,7 +88,7 @@ export async function isBelvedere(reader: Reader): Promise<boolean> {
   return (await reader.prepare("SELECT * FROM system_views.view_status").catch(nullIfRejected)) !== null
 }
 
-/** Whether new views get the semantics 'sql', or the role may not find that out. Older releases lack the setting. */
+/** Whether new views get the semantics 'sql', or the role may not find that out. */
 export async function mayDefaultToSql(reader: Reader): Promise<boolean> {
   const query = "SELECT value FROM system_views.settings WHERE name = 'view_semantics'"
   const rows = await reader.objects<{ value: string }>(query).catch(nullIfRejected)

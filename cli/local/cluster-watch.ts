@@ -84,7 +84,7 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
     const owners = new Set(tokens.map(([, owner]) => owner))
     const levels = levelsOf(owners.size, stats.up.filter((place) => owners.has(place)).length)
     const up = stats.up.map(nameOf)
-    const ailing = stats.ailing?.map(nameOf) ?? []
+    const ailing = stats.ailing.map(nameOf)
     const sent = Object.fromEntries(Object.entries(stats.sent).map(([place, count]) => [nameOf(place), count]))
     return { ...common, figures: { ...stats, up, ailing, sent, levels } }
   })

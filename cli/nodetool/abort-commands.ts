@@ -37,7 +37,7 @@ export function addAbortCommands(tool: Command, ask: SessionRequester): void {
   )
 }
 
-/** Formats the response to an abort. Returns "" for older releases, which do not report what they aborted. */
+/** Formats the response to an abort. Returns "" if there was nothing to abort. */
 export function abortedText({ aborted }: Readonly<Record<string, unknown>>): string {
   return typeof aborted === "string" ? `Aborted the ${aborted}.\n` : ""
 }

@@ -25,8 +25,7 @@ interface Cluster {
   readonly schemaVersions: readonly Version[]
   readonly live: number
   readonly joining: number
-  /** Absent before 0.7.0. */
-  readonly moving?: number
+  readonly moving: number
   readonly leaving: number
   readonly unreachable: readonly string[]
   readonly dataCenters: readonly { readonly name: string; readonly nodes: number; readonly down: number }[]
@@ -185,7 +184,7 @@ function clusterText(cluster: Cluster): string {
   if (unreachable.length > 0) versions.push(`\t\tUNREACHABLE: [${unreachable.join(", ")}]\n\n`)
   return [
     `Cluster Information:\n\tName: ${cluster.name}\n${dialect}\tSnitch: ${cluster.snitch}\n\tDynamicEndPointSnitch: enabled\n\tPartitioner: ${cluster.partitioner}\n\tSchema versions:\n${versions.join("")}`,
-    `Stats for all nodes:\n\tLive: ${cluster.live}\n\tJoining: ${cluster.joining}\n\tMoving: ${cluster.moving ?? 0}\n\tLeaving: ${cluster.leaving}\n\tUnreachable: ${unreachable.length}\n\n`,
+    `Stats for all nodes:\n\tLive: ${cluster.live}\n\tJoining: ${cluster.joining}\n\tMoving: ${cluster.moving}\n\tLeaving: ${cluster.leaving}\n\tUnreachable: ${unreachable.length}\n\n`,
     `Data Centers: \n${dataCenters.map(({ name, nodes, down }) => `\t${name} #Nodes: ${nodes} #Down: ${down}\n`).join("")}\n`,
     `Database versions:\n${releaseVersions.map(({ version, addresses }) => `\t${version}: [${addresses.join(", ")}]\n`).join("")}\n`,
     `Keyspaces:\n${keyspaces.map(({ name, replication }) => `\t${name} -> ${replicationText(replication)}\n`).join("")}`,

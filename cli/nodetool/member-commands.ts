@@ -20,22 +20,20 @@ interface MoveProgress {
   /** The host id of the responding node. `tokens` holds that node's tokens. */
   readonly self: string
   readonly tokens: readonly string[]
-  /** Addresses of the down nodes that the range movement is waiting for. */
-  readonly blockers: readonly string[]
-  /** The same, with ports where nodes share an address. Sent from release 0.6.0 on. */
-  readonly blockerNames?: readonly string[]
-  /** The reasons why nodes are failing to stream or clean up. Older releases send neither this field nor `removing`. */
-  readonly failures?: readonly string[]
+  /** Addresses of the down nodes that the range movement is waiting for, with ports where nodes share an address. */
+  readonly blockerNames: readonly string[]
+  /** The reasons why nodes are failing to stream or clean up. */
+  readonly failures: readonly string[]
   /** Host ids of the nodes that are being removed or are queued for removal. */
-  readonly removing?: readonly string[]
+  readonly removing: readonly string[]
 }
 
-/** The response to `status`. Older releases send only some of the fields. */
+/** The response to `status`. */
 interface Status {
   readonly members: readonly ListedMember[]
-  readonly heldTombstones?: readonly HeldBytes[]
-  readonly incomplete?: readonly IncompleteReplica[]
-  readonly warnings?: readonly string[]
+  readonly heldTombstones: readonly HeldBytes[]
+  readonly incomplete: readonly IncompleteReplica[]
+  readonly warnings: readonly string[]
 }
 
 interface DecommissionOptions {
@@ -122,7 +120,7 @@ function addStatusCommand(tool: Command, ask: PrintingRequester): void {
       ],
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
-    ({ members, heldTombstones, warnings = [], incomplete = [] }, { machine = false }) => {
+    ({ members, heldTombstones, warnings, incomplete }, { machine = false }) => {
       if (!machine && members.some((member) => member.adminPort !== undefined && hasNeighbor(member, members)))
         process.stderr.write("note: nodes share an address; status --machine prints their ports\n")
       const listed = machine ? members.toSorted(byEndpoint) : members
@@ -143,7 +141,6 @@ async function decommission(
   ask: PrintingRequester,
   { force, machine, with: hosts }: DecommissionOptions,
 ): Promise<void> {
-  if (machine || hosts !== undefined) await checkJointMoves(ask)
   await ask("decommission", [
     ...flag("force", force),
     ...flag("machine", machine),
@@ -153,17 +150,10 @@ async function decommission(
 }
 
 async function removeNode(ask: PrintingRequester, host: string, isMachine: boolean): Promise<void> {
-  if (isMachine) await checkJointMoves(ask)
-  const { hostIds = [host] } = (await ask("removenode", [["host", host], ...flag("machine", isMachine)])) as {
-    hostIds?: string[]
+  const { hostIds } = (await ask("removenode", [["host", host], ...flag("machine", isMachine)])) as {
+    hostIds: string[]
   }
   await follow(ask, (progress) => hostIds.every((hostId) => isRemoved(progress, hostId)))
-}
-
-/** An older node would ignore the options, and act on a single node. Its `status` lacks `warnings`. */
-async function checkJointMoves(ask: PrintingRequester): Promise<void> {
-  if (!("warnings" in (await ask("status", []))))
-    throw new Error("--machine and --with require the node to be upgraded")
 }
 
 function flag(name: string, isSet: boolean): Parameters {
@@ -172,7 +162,7 @@ function flag(name: string, isSet: boolean): Parameters {
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
   const member = members.find(({ hostId, address, port }) => hostId === host || namesEndpoint(host, address, port))
-  if (member !== undefined && removing?.includes(member.hostId) === false) {
+  if (member !== undefined && !removing.includes(member.hostId)) {
     throw new Error("The removal was aborted, or the node is being replaced")
   }
   return member === undefined
@@ -186,10 +176,10 @@ async function follow(ask: PrintingRequester, isDone: (progress: MoveProgress) =
   for (let printed = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
     if (isDone(progress)) return
-    const blockers = (progress.blockerNames ?? progress.blockers).join(", ")
+    const blockers = progress.blockerNames.join(", ")
     const text = [
       ...(blockers === "" ? [] : [`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`]),
-      ...(progress.failures ?? []).map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),
+      ...progress.failures.map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),
     ].join("")
     if (text !== printed) ask.print(text)
     printed = text
@@ -213,7 +203,7 @@ export function ownsText({ owns }: ListedMember, digits: number): string {
 }
 
 function skewWarning({ address, clockSkewMs, isClockSkewed }: ListedMember): string {
-  if (isClockSkewed !== true || typeof clockSkewMs !== "number") return ""
+  if (!isClockSkewed || clockSkewMs === null) return ""
   const amount = `${(Math.abs(clockSkewMs) / 1000).toFixed(1)} s ${clockSkewMs > 0 ? "ahead of" : "behind"}`
   return `Warning: the clock of ${address} is ${amount} this node's\n`
 }

@@ -48,24 +48,17 @@ export function addOwnershipCommands(tool: Command, ask: PrintingRequester): voi
 interface ListedStreams {
   readonly mode: string
   readonly copies: readonly CopyStats[]
-  /**
-   * Streaming and cleanup failures on any node. Older releases send neither this field nor `blockers`, the addresses of
-   * the down nodes that a range movement is waiting for.
-   */
-  readonly failures?: readonly string[]
-  readonly blockers?: readonly string[]
-  /** The same, with ports where nodes share an address. Sent from release 0.6.0 on. */
-  readonly blockerNames?: readonly string[]
+  /** Streaming and cleanup failures on any node. */
+  readonly failures: readonly string[]
+  /** Addresses of the down nodes that a range movement is waiting for, with ports where nodes share an address. */
+  readonly blockerNames: readonly string[]
 }
 
 /**
  * Formats `netstats`, leaving out tables that have finished streaming. The total size is not known in advance, so
  * progress is measured in ranges.
  */
-function streamsText(
-  { mode, copies, failures = [], blockers = [], blockerNames = blockers }: ListedStreams,
-  isHumanReadable: boolean,
-): string {
+function streamsText({ mode, copies, failures, blockerNames }: ListedStreams, isHumanReadable: boolean): string {
   const lines = copies
     .filter(({ ranges, rangesDone }) => rangesDone < ranges)
     .map(
@@ -74,7 +67,7 @@ function streamsText(
     )
   const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
   const waits =
-    blockers.length === 0
+    blockerNames.length === 0
       ? []
       : [`Waiting for nodes that are down: ${blockerNames.join(", ")}. Start, remove or replace them.`]
   return `Mode: ${mode}\n${streams}${[...waits, ...failures].map((line) => `${line}\n`).join("")}`

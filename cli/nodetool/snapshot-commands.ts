@@ -95,8 +95,7 @@ function addImportCommand(tool: Command, ask: PrintingRequester): void {
           const {
             rows,
             isSkipped,
-            awaitedNodes = [],
-            awaitedNodeNames = awaitedNodes,
+            awaitedNodeNames,
             warnings = [],
           } = await ask("import", [
             ["keyspace", keyspace],

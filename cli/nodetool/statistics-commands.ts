@@ -27,9 +27,8 @@ interface TableStats {
   readonly filterBytes: number
   readonly filterResidentBytes: number
   readonly pendingFlushes: number
-  /** Nodes of older releases send neither. */
-  readonly partitionBytes?: SizeSpread | null
-  readonly topPartitions?: TopPartitions
+  readonly partitionBytes: SizeSpread | null
+  readonly topPartitions: TopPartitions
 }
 
 interface KeyspaceStats {
@@ -179,8 +178,7 @@ function keyspaceText(
   return `${head}${texts.join("")}----------------\n`
 }
 
-function topText(top: TopPartitions | undefined): string {
-  if (top === undefined) return ""
+function topText(top: TopPartitions): string {
   const updated = new Date(top.updatedAtMs).toISOString().replace(/\.\d+Z$/, "Z")
   const section = (title: string, unit: string, rows: readonly (readonly [string, string | number])[]): string => {
     if (rows.length === 0) return ""
@@ -196,7 +194,7 @@ function topText(top: TopPartitions | undefined): string {
 }
 
 function tableForm(table: TableStats): unknown {
-  const { size = [], tombstones = [] } = table.topPartitions ?? {}
+  const { size, tombstones } = table.topPartitions
   return {
     ...Object.fromEntries(linesOf(table).map(([, key, value]) => [key, value])),
     ...(size.length > 0 && {
@@ -231,7 +229,7 @@ interface TableHistograms {
   readonly readMicros: Spread
   readonly writeMicros: Spread
   readonly sstablesPerRead: Spread
-  readonly partitionBytes?: SizeSpread | null
+  readonly partitionBytes: SizeSpread | null
 }
 
 const ROWS = [

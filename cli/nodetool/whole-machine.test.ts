@@ -14,7 +14,6 @@ test.for([
   { args: "drain --machine", code: 0, sent: "123", text: "== node3" },
   { args: "drain", code: 0, sent: "1", text: "omits node2 (-p 2), node3 (-p 3)" },
   { args: "drain", fails: "/machine", status: 404, code: 0, sent: "1", text: "" },
-  { args: "--machine drain", fails: "/machine", status: 404, code: 2, sent: "", text: "to be upgraded" },
   { args: "--machine drain", fails: "/nodes/2/", status: 502, code: 2, sent: "13", text: "failed on node2" },
   { args: "--machine flush", fails: "/operations", status: 400, code: 2, sent: "23", text: "failed on node1" },
   { args: "--machine flush", members: "1234", code: 2, sent: "123", text: "not reached: 4" },

@@ -4,6 +4,7 @@
 import { type Requester, type Target, askNode, run } from "../../node/admin/admin-client.ts"
 import { type MachineNode, machineNodes, machineReportOf } from "../client/machine-nodes.ts"
 import { type Format, type Session, formatted } from "./report.ts"
+import { assert } from "../../runtime/pure.ts"
 
 const BY_PORT = "name the admin port of each with -p"
 
@@ -18,7 +19,7 @@ export interface MachineCommand {
 
 export async function runOnMachine(first: Target, command: MachineCommand): Promise<void> {
   const report = await machineReportOf(first)
-  if (report === null) throw new Error("--machine requires the node to be upgraded: name each node with -p")
+  assert(report !== null, "nodetool has no simulated targets")
   const nodes = machineNodes(first, report)
   // Operations have no timeout, so a frozen node must be found beforehand.
   const probes = await Promise.allSettled(nodes.map(({ target }) => machineReportOf(target)))
@@ -68,7 +69,7 @@ export async function runOnMachine(first: Target, command: MachineCommand): Prom
 /** Resolves with null if the node does not respond. */
 async function cancellations({ target }: MachineNode, kind: string): Promise<number | null> {
   const report = await machineReportOf(target).catch(() => null)
-  return report && (report.cancelled?.[kind] ?? 0)
+  return report && (report.cancelled[kind] ?? 0)
 }
 
 /** Names the nodes that a command without --machine leaves out. The command itself reports a failure to connect. */

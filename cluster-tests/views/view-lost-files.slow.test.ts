@@ -148,7 +148,7 @@ test.each(["", "WHERE a = 1"])(
   },
 )
 
-test("a refresh that an older release starts also restores a lost file", async () => {
+test("a refresh that follows an unfinished one also restores a lost file", async () => {
   const session = await start(0, 1, 1)
   await session.run("ALTER MATERIALIZED VIEW k.v WITH refresh = 'on_demand'")
   await session.run("REFRESH MATERIALIZED VIEW k.v")
@@ -165,10 +165,10 @@ test("a refresh that an older release starts also restores a lost file", async (
     this: Broadcast<unknown, unknown>,
     request,
   ) {
-    // A refresh of this release asks first, but never finishes. The older release does not name the view.
+    // Another refresh asks first, but never finishes.
     expect(request).toHaveProperty("marks")
     await ask.call(this, request)
-    return ask.call(this, { ...(request as object), view: undefined })
+    return ask.call(this, request)
   })
   await session.run("REFRESH MATERIALIZED VIEW k.v")
   const { rows, warnings } = await session.run("SELECT * FROM k.v")

@@ -190,25 +190,3 @@ test("a query that its table can answer is rewritten only when the view reads no
   for (const [viewKey, where] of cases) found.push([viewKey, where, await isRewritten(viewKey, where)])
   expect(found).toEqual(cases)
 })
-
-test("a query that an older release began on a view continues there", async () => {
-  const cluster = await start(1, 1)
-  await intRows(cluster, "CREATE TABLE k.t (p int, c int, a int, PRIMARY KEY (p, c))")
-  const definition = "SELECT * FROM k.t PRIMARY KEY (a, c, p) WITH query_rewrite = true"
-  await intRows(cluster, `CREATE MATERIALIZED VIEW k.v AS ${definition}`)
-  for (const key of ["1, 1", "1, 2", "2, 1", "2, 2"]) {
-    await intRows(cluster, `INSERT INTO k.t (p, c, a) VALUES (${key}, 7)`)
-  }
-  await delivered(cluster)
-  const ask = (text: string, options: ClientOptions): Promise<ClientResult> =>
-    cluster.wait(cluster.client(1).query(text, { ...ONE, ...options }))
-  const keys = ({ rows }: ClientResult): string[] => rows.map((row) => row.map((cell) => cell!.readInt32BE()).join())
-
-  // Without ALLOW FILTERING, the first page comes from the view. Older releases also used the view with ALLOW
-  // FILTERING.
-  const query = "SELECT p, c FROM k.t WHERE a = 7"
-  const first = await ask(query, { pageSize: 2 })
-  const rest = await ask(`${query} ALLOW FILTERING`, { pagingState: first.pagingState })
-  expect([...keys(first), ...keys(rest)]).toEqual(["1,1", "2,1", "1,2", "2,2"])
-  expect(keys(await ask(`${query} ALLOW FILTERING`, {}))).toEqual(["1,1", "1,2", "2,1", "2,2"])
-})

@@ -25,7 +25,7 @@ export const NODES: SectionSpec<Member> = {
       ...rows.map(({ node, release }) => [node, release] as const),
       ...missing.map(({ node, reason }) => [node, /before .*/.exec(reason)?.[0] ?? "unknown"] as const),
     ])
-    const ailing = rows.flatMap((row) => row.ailing ?? []).sort((a, b) => b.seconds - a.seconds)
+    const ailing = rows.flatMap((row) => row.ailing).sort((a, b) => b.seconds - a.seconds)
     const withRelease = members.rows.map((row) => ({
       ...row,
       release: releases.get(row.internal_address_and_port) ?? "",
@@ -66,7 +66,7 @@ export const REQUESTS: SectionSpec<Reported<"requests">> = {
     "Write median / p99": ({ writes }) => latencyText(writes),
     "Errors since its start": ({ errors }) =>
       errors.map(([type, count]) => `${count.toLocaleString("en")} ${type}`).join(", ") || "None",
-    "CPU: main thread / all": ({ cpu }) => cpuCell(cpu ?? null),
+    "CPU: main thread / all": ({ cpu }) => cpuCell(cpu),
   },
   summaryOf(nodes) {
     const total = (kind: "reads" | "writes"): string =>

@@ -19,11 +19,11 @@ export function asQuorumSees(view: ViewStatus, nodes: Coordinators): ViewStatus 
     unreachable_node_names: addresses
       .map((each) => nodes.find(({ address }) => address === each)?.name ?? each)
       .join(", "),
-    staleness_bound_ms: view.quorum_staleness_bound_ms ?? null,
-    backlog_rows: view.reachable_backlog_rows ?? view.backlog_rows,
-    oldest_obligation_age_ms: view.reachable_oldest_age_ms ?? view.oldest_obligation_age_ms,
-    stored_bytes: view.reachable_stored_bytes ?? null,
-    stored_rows: view.reachable_stored_rows ?? null,
+    staleness_bound_ms: view.quorum_staleness_bound_ms,
+    backlog_rows: view.reachable_backlog_rows,
+    oldest_obligation_age_ms: view.reachable_oldest_age_ms,
+    stored_bytes: view.reachable_stored_bytes,
+    stored_rows: view.reachable_stored_rows,
   }
 }
 
@@ -45,7 +45,7 @@ export function lagOf(view: ViewStatus): Lag {
 }
 
 export function factsOf(view: ViewStatus): (readonly [label: string, value: string])[] {
-  const names = view.unreachable_node_names ?? null
+  const names = view.unreachable_node_names
   const replicas = names === null ? "all replicas" : "reachable replicas"
   return [
     [view.totals_bytes === null ? `Size on ${replicas}` : "Memory on one node", sizeOf(view)],

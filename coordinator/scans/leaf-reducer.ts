@@ -55,13 +55,13 @@ export class LeafReducer {
   }
 
   /** Returns the items of a leaf (scan-messages.ts). */
-  reduce(batch: RowBatch, countsRows: boolean): Buffer {
+  reduce(batch: RowBatch): Buffer {
     const sentBefore = this.sentRows
     this.#sentPartition = this.#group = null
     for (let index = 0; index < batch.partitionCount; index++) this.#reducePartition(batch, batch.partition(index))
     this.#sendFold()
     const unsent = batch.examinedRows - (this.sentRows - sentBefore)
-    if (countsRows && unsent > 0) {
+    if (unsent > 0) {
       this.#out.uint8(ITEM.unsent)
       this.#out.uint32(unsent)
     }

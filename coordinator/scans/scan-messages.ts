@@ -1,4 +1,4 @@
-// The messages of reduced scans (reduced-scan.ts; feature level 11). They are big-endian, and a sized part follows its u32
+// The messages of reduced scans (reduced-scan.ts). They are big-endian, and a sized part follows its u32
 // size. Property names of the JSON are part of the format.
 //
 //   VERB.scan         sized ScanHead as JSON, position `after`, and for a digest request the bounds of the leaves
@@ -6,7 +6,7 @@
 //
 //   position   u8 0 (none), or u8 1 (after a partition) or 2 (after a row), i64 token, sized key, sized clustering
 //   item       u8 1, i64 token, sized key: a partition | u8 2, a row | u8 3, sized clustering, sized states: a fold
-//              | u8 4, u32: the leaf's rows that are not among its items. Only if the request has `countsRows`.
+//              | u8 4, u32: the leaf's rows that are not among its items.
 import { readSized, writeSized } from "../../cql/functions/accumulators.ts"
 import type { Reduction } from "../../cql/select/run/reduction.ts"
 import { ByteReader, type ByteWriter } from "../../data/support/bytes.ts"
@@ -39,8 +39,8 @@ interface ScanHead {
   /** A response ends after this many leaves, or with the leaf in which it has this many rows. */
   readonly maxLeaves: number
   readonly maxRows: number
-  /** Releases before 0.8.0 neither send nor heed it. */
-  readonly countsRows?: boolean
+  /** Without this, a replica of 0.8.0 omits the count of the rows that it has not sent. */
+  readonly countsRows: true
   /** It also ends after half of this time. */
   readonly timeoutMs: number
 }

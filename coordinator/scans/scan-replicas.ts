@@ -76,7 +76,7 @@ export class ScanReplicas {
       if (seed !== null) hashes.add(batch, resumed ?? null)
       if (reducer !== null) {
         hashes.endLeaf(scan.position.after)
-        bytes += (items[steps] = reducer.reduce(batch, request.countsRows === true)).length
+        bytes += (items[steps] = reducer.reduce(batch)).length
         if (reducer.sentRows >= maxRows || bytes >= sizes.scanStepBytes) break
       } else if (hashes.leaves.length === bounds.length) break
       await budget.spend(batch.examinedRows, batch.byteCount)

@@ -82,13 +82,12 @@ function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
 
 /** The reason why this request cannot use the view, or null if it can. */
 function rewriteObstacle(
-  { plan, covers, onlyResumes, index }: ViewRewrite,
+  { plan, covers, index }: ViewRewrite,
   { values, pagingState, consistency }: QueryOptions,
   deps: ChoiceDeps,
   isRefused: boolean,
 ): string | null {
   const view = plan.table
-  if (onlyResumes !== null && pagingState === null) return onlyResumes
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return NOT_COVERED
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE

@@ -183,6 +183,8 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   if (plan.definition.where.keys === null || (statement.isTotal === true && plan.definition.groupFilter !== null))
     return "its key does not serve the query's conditions"
   const pair = { query, onTable: described.definition, onView: plan.definition }
+  const danger = isAccepted ? whyUnsafe(pair, hidesFailures) : null
+  if (danger !== null) return danger
   const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
   const covers = (values: BoundValues): boolean => {
     const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
@@ -198,7 +200,6 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   return {
     plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
     covers: isAccepted ? unlessInvalid(covers) : covers,
-    onlyResumes: isAccepted ? whyUnsafe(pair, hidesFailures) : null,
   }
 }
 

@@ -91,7 +91,6 @@ function rewriteTo(
     return {
       plan: new SelectPlan({ ...definition, metadata: original.resultMetadata }, context.variables),
       covers: (values: BoundValues) => unlessInvalid(() => fits(values)) === true,
-      onlyResumes: null,
       index: { ...index, view },
     }
   })

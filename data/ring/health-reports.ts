@@ -32,16 +32,16 @@ export interface CpuUse {
 export interface Reports {
   readonly release: {
     readonly release: string
-    /** The peers that the node finds ailing. Releases before 0.8.0 omit it. */
-    readonly ailing?: readonly AilingPeer[]
+    /** The peers that the node finds ailing. */
+    readonly ailing: readonly AilingPeer[]
   }
   readonly requests: {
     readonly reads: Traffic
     readonly writes: Traffic
     /** The timeouts, failures and refusals since the node started, by their error. */
     readonly errors: readonly (readonly [type: string, count: number])[]
-    /** Null until it has been measured. Releases before 0.8.0 omit it. */
-    readonly cpu?: CpuUse | null
+    /** Null until it has been measured. */
+    readonly cpu: CpuUse | null
   }
   readonly storage: {
     readonly sstableBytes: number

@@ -45,8 +45,6 @@ export class UsageError extends Error {}
 export class SettingError extends Error {}
 /** The node could not be reached, or did not respond in time. */
 export class UnreachableError extends Error {}
-/** The node lacks the route or operation, usually because it runs an older release. */
-export class UnknownRouteError extends Error {}
 
 /**
  * Sends an operation to a node's admin port and resolves with the JSON response. If the node rejects it, throws an
@@ -79,7 +77,6 @@ export async function askRoute(
   const isNameRejected = first.status === 403 && String(first.answer["error"]).includes(FOREIGN_HOST)
   const { status, answer } = isNameRejected ? await ask(first.address) : first
   if (status === 200) return answer
-  if (status === 404) throw new UnknownRouteError(String(answer["error"]))
   if (status === 502) throw new UnreachableError(String(answer["error"]))
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
@@ -116,10 +113,7 @@ async function postWithCredentials(to: Destination, body?: Buffer, signal?: Abor
     )
   }
   if (response.status !== 403) return response
-  const reason =
-    challenge === undefined
-      ? "has no admin token, or runs a release before 0.7.0"
-      : "is another node, or has another token"
+  const reason = challenge === undefined ? "has no admin token" : "is another node, or has another token"
   throw new UnreachableError(
     `'${formatEndpoint(to.host, to.port)}' accepts no signed request: it ${reason}. The token itself is sent only to endpoints that you name`,
   )

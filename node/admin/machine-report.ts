@@ -15,11 +15,11 @@ export interface MachineReport {
   /** This node's index in `adminPorts`. */
   readonly index: number
   /** The indexes of the other nodes that have left the cluster, and so need not be running. */
-  readonly left?: readonly number[]
+  readonly left: readonly number[]
   /** The endpoints of the members that the cluster has on this machine, whether or not they are running. */
   readonly members: readonly string[]
   /** The number of this node's cancelled operations, by kind. The kind of a nodetool command is its name. */
-  readonly cancelled?: Readonly<Record<string, number>>
+  readonly cancelled: Readonly<Record<string, number>>
   readonly watch?: NodeWatch & { readonly isServing: boolean }
 }
 

@@ -33,8 +33,8 @@ export interface NodeWatch {
   readonly uptimeMs: number
   /** The nodes that this node considers up, including itself. */
   readonly up: readonly string[]
-  /** Those of them that it finds ailing. Releases before 0.8.0 omit it. */
-  readonly ailing?: readonly string[]
+  /** Those of them that it finds ailing. */
+  readonly ailing: readonly string[]
   /** The number of messages sent to each peer since the node started. */
   readonly sent: Readonly<Record<string, number>>
   /** Each token's position on the ring, from 0 to 1, with its owner. */

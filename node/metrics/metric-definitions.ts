@@ -33,8 +33,7 @@ export const LABELS = {
   operation: "read is by partition key, range_slice reads a token range, and cas_write is a conditional update.",
   outcome: "How a transaction ended.",
   pool: "MemtableFlushWriter or CompactionExecutor, as in system_views.thread_pools.",
-  reason:
-    "Why the node holds purging back: down, full, moving, outdated, failing, skew, clock, loading, unscheduled or repair.",
+  reason: "Why the node holds purging back: down, full, moving, failing, skew, clock, loading, unscheduled or repair.",
   state: "The state of a transaction.",
   statement: "Whether the statement was prepared.",
   table: "The name of a table or view.",

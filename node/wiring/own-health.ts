@@ -48,7 +48,7 @@ export const OWN_REPORTS: { readonly [Each in Topic]: (node: ReportingParts, cpu
     costlyStatements: costlyStatementsOf,
   }
 
-function requestsOf({ executor: { latencies }, metadata, protocol }: ReportingParts): Reports["requests"] {
+function requestsOf({ executor: { latencies }, metadata, protocol }: ReportingParts): Omit<Reports["requests"], "cpu"> {
   const tables = [...storedTables(metadata.current())]
   const of = (operation: Operation): LatencyHistogram[] =>
     tables.flatMap(({ id }) => latencies.of(id)?.[operation] ?? [])

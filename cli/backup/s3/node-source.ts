@@ -25,8 +25,7 @@ export function nodeSource({ targets, hostIds }: ReachableNodes, tag: string): C
   return {
     sha256: async (file, { at, bytes }) => {
       const { sha256 } = await ask(file, { at, digest: bytes })
-      if (typeof sha256 !== "string") throw new Error(`Node ${file.hostId} runs an older release`)
-      return sha256
+      return sha256 as string
     },
     read: async (file, { at, bytes }) => {
       const chunk = Buffer.allocUnsafe(bytes)

@@ -15,13 +15,12 @@ export interface ViewStatus {
   readonly stored_rows: number | null
   readonly totals_bytes: number | null
   readonly unreachable_nodes: number
-  /** Nodes before release 0.8.0 lack this column and the next ones. */
-  readonly unreachable_node_names?: string | null
-  readonly quorum_staleness_bound_ms?: number | null
-  readonly reachable_backlog_rows?: number
-  readonly reachable_oldest_age_ms?: number
-  readonly reachable_stored_bytes?: number | null
-  readonly reachable_stored_rows?: number | null
+  readonly unreachable_node_names: string | null
+  readonly quorum_staleness_bound_ms: number | null
+  readonly reachable_backlog_rows: number
+  readonly reachable_oldest_age_ms: number
+  readonly reachable_stored_bytes: number | null
+  readonly reachable_stored_rows: number | null
 }
 
 export interface ViewsResponse {

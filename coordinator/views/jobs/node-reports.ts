@@ -23,31 +23,30 @@ export interface ViewReport extends ViewBacklog {
   readonly mismatches: Readonly<Record<Mismatch, number>>
   /** The number of wrong entries that are waiting to be replaced. */
   readonly held: number
-  /** The number of rows that this node left out of the view because an expression failed. Older releases omit it. */
-  readonly failedRows?: number
-  /** The time spent on the view's updates, and its recent fraction from 0 to 1. Older releases omit both. */
-  readonly cpuMs?: number
-  readonly cpuFraction?: number
+  /** The number of rows that this node left out of the view because an expression failed. */
+  readonly failedRows: number
+  /** The time spent on the view's updates, and its recent fraction from 0 to 1. */
+  readonly cpuMs: number
+  readonly cpuFraction: number
   /**
    * Whether this node has quarantined an SSTable of the view since the last refresh began. It matters only for views
    * that are updated by refreshes and not by every write.
    */
   readonly hasLostFiles?: boolean
-  /** The backlog by the replica that lacks it. Absent if that is not known, and before release 0.8.0. */
+  /** The backlog by the replica that lacks it. Absent if that is not known. */
   readonly byReplica?: Readonly<Record<number, ReplicaBacklog>> | undefined
 }
 
 /** One node's report on all views. Serialized as JSON; property names are part of the format. */
-export interface NodeReport extends BacklogReport {
+export interface NodeReport extends Omit<BacklogReport, "views"> {
   readonly views: Readonly<Record<TableId, ViewReport>>
-  /** By the id of the result table. Older releases omit it. */
-  readonly stages?: Readonly<Record<TableId, StageReport>>
-  /** Older releases omit it. */
-  readonly totals?: Readonly<Record<TableId, TotalsReport>>
-  /** By the id of the user's view. Older releases omit it. */
-  readonly sizes?: Readonly<Record<TableId, StoredSize>>
-  /** By the id of the filling view. Older releases omit it. */
-  readonly lateWrites?: Readonly<Record<TableId, LateCounts>>
+  /** By the id of the result table. */
+  readonly stages: Readonly<Record<TableId, StageReport>>
+  readonly totals: Readonly<Record<TableId, TotalsReport>>
+  /** By the id of the user's view. */
+  readonly sizes: Readonly<Record<TableId, StoredSize>>
+  /** By the id of the filling view. */
+  readonly lateWrites: Readonly<Record<TableId, LateCounts>>
   /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, TaskReport & RangeReport>>
 }

@@ -49,7 +49,7 @@ export function reachableStatus(
   nowMs: number,
 ): Record<string, string | number | null> {
   const status = viewStatus(snapshot, view, reachable, nowMs)
-  const sizes = [...reachable.values()].flatMap((answer) => answer.sizes?.[view.id] ?? [])
+  const sizes = [...reachable.values()].flatMap((answer) => answer.sizes[view.id] ?? [])
   const size = sizes.length === reachable.size ? totalSize(sizes) : null
   const absent = [...answers.keys()].filter((node) => !reachable.has(node))
   return {

@@ -48,7 +48,7 @@ export function viewStatus(
   const chain = storedChain(snapshot, view)
   const stored = chain.filter((each) => !isResult(each))
   const results = isFillingView(view) ? [...chain, filledTableOf(snapshot.schema, view)] : chain
-  const stages = [...answers.values()].flatMap((answer) => results.flatMap(({ id }) => answer?.stages?.[id] ?? []))
+  const stages = [...answers.values()].flatMap((answer) => results.flatMap(({ id }) => answer?.stages[id] ?? []))
   const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
   const sum = (name: "rows" | "bytes" | "held" | "dirtyBuckets"): number =>
     reports.reduce((all, report) => all + report[name], 0)
@@ -142,7 +142,7 @@ export function aggregationStatus(
   const keyspace = findKeyspace(schemaDescriptor, view.keyspace) as KeyspaceDescriptor
   const reportsOf = (version: TableSchema | null): TotalsReport[][] =>
     [...answers.values()].map((answer) =>
-      (version === null ? [] : chainOf(schema, version)).flatMap(({ id }) => answer?.totals?.[id] ?? []),
+      (version === null ? [] : chainOf(schema, version)).flatMap(({ id }) => answer?.totals[id] ?? []),
     )
   const overflows = (version: TableSchema | null): boolean =>
     reportsOf(version)
@@ -150,7 +150,7 @@ export function aggregationStatus(
       .some(({ hasOverflowed }) => hasOverflowed)
   const successor = successorIn(snapshot, view)
   const bytes = reportsOf(view).map((reports) => reports.reduce((sum, report) => sum + report.bytes, 0))
-  const sizes = [...answers.values()].flatMap((answer) => answer?.sizes?.[view.id] ?? [])
+  const sizes = [...answers.values()].flatMap((answer) => answer?.sizes[view.id] ?? [])
   const size = sizes.length === answers.size ? totalSize(sizes) : null
   const stuck = `The new version of ${shownFullName(view)} has too many groups for the memory of totals: cancel job build-${successor?.id}`
   return {
@@ -178,7 +178,7 @@ export function fillStatus(
   const filling = isFillingView(view) ? view : null
   const table = filling && filledTableOf(snapshot.schema, filling)
   const keyspace = findKeyspace(snapshot.schemaDescriptor, view.keyspace) as KeyspaceDescriptor
-  const counts = [...answers.values()].flatMap((answer) => answer?.lateWrites?.[view.id] ?? [])
+  const counts = [...answers.values()].flatMap((answer) => answer?.lateWrites[view.id] ?? [])
   return {
     filled_table: table?.name ?? null,
     bucket: filling && bucketColumnOf(filling).name,
@@ -195,7 +195,7 @@ export function fillStatus(
 function mismatchesOf(views: readonly TableSchema[], answers: Responses<NodeReport>): JobCounts {
   return sumCounts(
     [...answers.values()].flatMap((answer) =>
-      views.map(({ id }) => (answer?.views[id] ?? answer?.totals?.[id])?.mismatches ?? {}),
+      views.map(({ id }) => (answer?.views[id] ?? answer?.totals[id])?.mismatches ?? {}),
     ),
   )
 }
@@ -211,7 +211,7 @@ function rangesAwaitingRefresh(views: readonly TableSchema[], answers: Responses
 function stageError({ nodes }: Snapshot, chain: readonly TableSchema[], answers: Responses<NodeReport>): string | null {
   const failures = [...answers].flatMap(([node, answer]) =>
     chain.flatMap((result) => {
-      const failure = answer?.stages?.[result.id]?.failure
+      const failure = answer?.stages[result.id]?.failure
       return failure === undefined ? [] : { ...failure, node, result }
     }),
   )

@@ -14,10 +14,10 @@ export interface InMemoryBacklog {
 }
 
 /**
- * One node's backlog for one view. Older releases omit the claim counts, which track the repairs of dirty ranges
- * (dirty-ranges.ts). Serialized as JSON; property names are part of the format.
+ * One node's backlog for one view. The claim counts track the repairs of dirty ranges (dirty-ranges.ts). Serialized as
+ * JSON; property names are part of the format.
  */
-export interface ViewBacklog extends Readonly<InMemoryBacklog>, Partial<ClaimCounts> {
+export interface ViewBacklog extends Readonly<InMemoryBacklog>, ClaimCounts {
   readonly oldestAgeMs: number
   /**
    * False if some obligations were read back from the commit log or are still only there. They may be older than

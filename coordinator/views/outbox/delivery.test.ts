@@ -345,21 +345,6 @@ test.each([false, true])("a receiver does not wait for an unrelated change (it i
   expect([setting.two.waiting, setting.one.answered]).toEqual([null, ["2:11"]])
 })
 
-test("a message of an older release names no needed epoch, so the receiver waits for the sender's", async () => {
-  const setting = new Setting()
-  const { one, two } = setting
-  one.metadata.change(UNRELATED)
-  one.send(2, 11)
-  const older = one.wire.pop()!.bytes.subarray(0, -4)
-  older[1] = 0
-  two.receive(1, older)
-  expect(two.store.applied).toEqual([])
-  two.metadata.change(UNRELATED)
-  two.waiting!.resolve()
-  await setting.exchange()
-  expect([two.store.applied.length, one.answered]).toEqual([1, ["2:11"]])
-})
-
 test("a receiver that cannot catch up does not respond", async () => {
   const setting = new Setting()
   setting.one.metadata.change(TRUNCATION)

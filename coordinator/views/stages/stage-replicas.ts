@@ -15,8 +15,8 @@ export interface ReplicaState {
   readonly nowMicros: number
   /** The highest timestamp that the node has purged from the result table, or 0. */
   readonly purgedUpTo: number
-  /** The highest timestamp that an update has claimed on the node. Older releases omit it. */
-  readonly claimedUpTo?: number
+  /** The highest timestamp that an update has claimed on the node. */
+  readonly claimedUpTo: number
   /** False if the node does not know the stage yet, or has lost a file of an input. */
   readonly isComplete: boolean
   readonly backlog: number
@@ -60,7 +60,7 @@ export class StageReplicas {
     const median = offsets[(offsets.length - 1) >> 1] as number
     return {
       nodes: responses.filter(({ node, isComplete }) => isComplete || node === self).map(({ node }) => node),
-      usedUpTo: maxOf(responses.map(({ purgedUpTo, claimedUpTo = 0 }) => Math.max(purgedUpTo, claimedUpTo))),
+      usedUpTo: maxOf(responses.map(({ purgedUpTo, claimedUpTo }) => Math.max(purgedUpTo, claimedUpTo))),
       nowMicros: () => Math.round(1000 * clock.monotonicMs() + median),
       latestMicros: () => Math.round(1000 * clock.monotonicMs() + (offsets[offsets.length >> 1] as number)),
     }

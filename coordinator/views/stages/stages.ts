@@ -31,19 +31,19 @@ export interface Ticket {
   /** Identifies the instance of the stage, within which numbers are comparable. */
   readonly instance: string
   readonly number: number
-  /** The highest timestamp that had been claimed. Older releases omit it. */
-  readonly claimedUpTo?: number
+  /** The highest timestamp that had been claimed. */
+  readonly claimedUpTo: number
 }
 
 export interface WaitRequest {
   readonly result: TableId
   /** By node id. A node without a valid ticket issues one for its current marks. */
   readonly tickets: Readonly<Record<number, Ticket | null>>
-  /** How long the node may wait for the marks to end before it responds. Older releases respond at once. */
-  readonly holdMs?: number
-  /** Hurry and hold only for the groups of which the node is the first live replica. Older releases ignore it. */
-  readonly isOwnOnly?: boolean
-  /** For a filled table: do not wait for the failing groups of the buckets from this time on. Older releases do. */
+  /** How long the node may wait for the marks to end before it responds. */
+  readonly holdMs: number
+  /** Hurry and hold only for the groups of which the node is the first live replica. */
+  readonly isOwnOnly: boolean
+  /** For a filled table: do not wait for the failing groups of the buckets from this time on. */
   readonly floorMs?: number | undefined
 }
 
@@ -183,7 +183,7 @@ export class Stages {
 
   /** Serves a step of a wait (waits/stage-step.ts). */
   async wait(request: WaitRequest): Promise<WaitResponse> {
-    const { result, holdMs = 0, isOwnOnly = false } = request
+    const { result, holdMs, isOwnOnly } = request
     const stage = this.of(result)
     const response = this.poll(request)
     const { ticket } = response
@@ -221,7 +221,7 @@ export class Stages {
     return { ticket, obstacle: failing ?? pending, hasOwnWork }
   }
 
-  #isClaimed(result: TableId, { claimedUpTo = 0 }: Ticket): boolean {
+  #isClaimed(result: TableId, { claimedUpTo }: Ticket): boolean {
     return this.#claims.of(result).allOpen.some(({ timestamp }) => timestamp <= claimedUpTo)
   }
 

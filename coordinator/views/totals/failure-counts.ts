@@ -2,8 +2,6 @@
 // the row. Encoded, big-endian:
 //
 //   u32 causes, u32 failures of unknown cause, and for each cause: u32 size, cause as UTF-8, u64 failures
-//
-// Release 0.6.0 knows no causes, and reads the first two fields as one count.
 import { type Sign, readCount, readSized, writeCount, writeSized } from "../../../cql/functions/accumulators.ts"
 import { failureError, storedFailure } from "../../../cql/functions/failure-functions.ts"
 import type { ByteReader, ByteWriter } from "../../../data/support/bytes.ts"
@@ -46,11 +44,11 @@ export function mergeFailures(into: FailureCounts, part: FailureCounts, sign: Si
   return counts.size === 0 ? null : counts
 }
 
-export function writeFailures(counts: FailureCounts, hasCauses: boolean, out: ByteWriter): void {
+export function writeFailures(counts: FailureCounts, out: ByteWriter): void {
   if (counts === null) return writeCount(0, out)
-  const named = hasCauses ? [...counts.keys()].filter((cause) => cause !== UNKNOWN_CAUSE).sort() : []
+  const named = [...counts.keys()].filter((cause) => cause !== UNKNOWN_CAUSE).sort()
   out.uint32(named.length)
-  out.uint32(hasCauses ? (counts.get(UNKNOWN_CAUSE) ?? 0) : [...counts.values()].reduce((a, b) => a + b))
+  out.uint32(counts.get(UNKNOWN_CAUSE) ?? 0)
   for (const cause of named) {
     writeSized(Buffer.from(cause), out)
     writeCount(counts.get(cause) as number, out)

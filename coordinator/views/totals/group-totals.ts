@@ -123,9 +123,9 @@ export class GroupTotals {
     return total === undefined ? null : writeTotal(name, total, new ByteWriter(64)).view()
   }
 
-  encoded(hasCauses = true): Buffer {
+  encoded(): Buffer {
     const out = this.#head()
-    for (const [name, total] of this.groups) writeTotal(name, total, out, hasCauses)
+    for (const [name, total] of this.groups) writeTotal(name, total, out)
     return out.view()
   }
 
@@ -157,13 +157,13 @@ export class GroupTotals {
   }
 }
 
-function writeTotal(name: GroupName, { rows, failures, states }: Total, out: ByteWriter, hasCauses = true): ByteWriter {
+function writeTotal(name: GroupName, { rows, failures, states }: Total, out: ByteWriter): ByteWriter {
   out.uint32(name.length)
   const at = out.grow(name.length)
   // Most names are too short for a native call to pay.
   for (let index = 0; index < name.length; index++) out.buffer[at + index] = name.charCodeAt(index)
   writeCount(rows, out)
-  writeFailures(failures, hasCauses, out)
+  writeFailures(failures, out)
   for (const state of states) state.write(out)
   return out
 }

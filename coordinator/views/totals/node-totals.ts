@@ -31,8 +31,7 @@ export interface NodeTotalsDeps extends CountingDeps {
 export interface TotalsReport {
   readonly bytes: number
   readonly hasOverflowed: boolean
-  /** Older releases omit it. */
-  readonly mismatches?: Readonly<Record<Mismatch, number>>
+  readonly mismatches: Readonly<Record<Mismatch, number>>
 }
 
 const countedViews = collectFromTables((table) => (hasTotals(table) ? [table] : []))

@@ -1,7 +1,5 @@
 // The messages of a read of totals. A request is JSON, and its property names are part of the format. A response is a list
 // of parts, each after a u32 size: its head as JSON, and then its `parts`.
-//
-// Versions: only nodes of feature level 10 have views with totals. `wantsCauses` and `isDoubted` need level 11.
 import { readSized, writeSized } from "../../../cql/functions/accumulators.ts"
 import { ByteReader, type ByteWriter } from "../../../data/support/bytes.ts"
 import type { Epoch, TableId } from "../../../data/schema/schema.ts"
@@ -46,8 +44,8 @@ export interface SumRequest {
   readonly positions: readonly number[]
   /** Only the groups whose names begin with this are wanted. */
   readonly prefix: GroupName
-  /** See failure-counts.ts. */
-  readonly wantsCauses?: true
+  /** Without this, a replica of 0.8.0 omits the causes of failures (failure-counts.ts). */
+  readonly wantsCauses: true
 }
 
 export type TotalsRequest = RequestHead & (HashRequest | SumRequest)

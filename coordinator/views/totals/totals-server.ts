@@ -159,7 +159,7 @@ function sumWithout(
     request.prefix === ""
       ? [ranges.sums.of(all.map(({ totals }) => totals)), plus, minus]
       : [all.map(({ totals }) => totals), [plus], [minus]].map(wanted)
-  const parts = terms.map((totals) => totals.encoded(request.wantsCauses === true))
+  const parts = terms.map((totals) => totals.encoded())
   if (parts.reduce((bytes, { length }) => bytes + length, 0) > MAX_MESSAGE_SIZE / 2) {
     view.overflow()
     return refusal(request, "overflowed")

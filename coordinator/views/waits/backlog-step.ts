@@ -1,6 +1,6 @@
-// The step of WAIT FOR VIEW at ALL for stored views, which every release can answer. A base replica has finished once the
-// obligations that it had are complete, the dirty ranges that they may have become are repaired
-// (outbox/dirty-ranges.ts), and its omitted rows are counted.
+// The step of WAIT FOR VIEW at ALL for stored views. A base replica has finished once the obligations that it had are
+// complete, the dirty ranges that they may have become are repaired (outbox/dirty-ranges.ts), and its omitted rows are
+// counted.
 import type { TableId, TableSchema } from "../../../data/schema/schema.ts"
 import { isImmediate } from "../../../data/views/view-maintenance.ts"
 import type { CountProgress } from "../omissions/omitted-rows.ts"
@@ -21,12 +21,12 @@ export interface BacklogReport {
   readonly incarnation: number
   /** The latest version that the node's outbox has assigned to a pending view update (`Outbox.lastVersion`). */
   readonly lastVersion: number
-  readonly views: Readonly<Record<TableId, ViewBacklog & { readonly log?: LoggedBacklog }>>
-  /** How far the node has counted the rows that views omit. Older releases omit it. */
-  readonly omissions?: CountProgress
+  readonly views: Readonly<Record<TableId, ViewBacklog & { readonly log: LoggedBacklog }>>
+  /** How far the node has counted the rows that views omit. */
+  readonly omissions: CountProgress
 }
 
-/** The view's own part of `inLog`. Releases before 0.6.0 omit it. */
+/** The view's own part of `inLog`. */
 interface LoggedBacklog {
   readonly deletions: Deletions
   readonly oldestVersion: number | null
@@ -72,7 +72,7 @@ export function backlogStep({ scrubber }: WaitDeps, askBacklog: AskBacklog, view
       const dirty = own.drains.filter(({ view }) => (report.views[view]?.dirtyBuckets ?? 0) > 0)
       for (const { view } of dirty) scrubber.dirty.hurry(node, view)
       if (own.drains.length > 0) return { obstacle: dirty.length > 0 ? DIRTY : PENDING }
-      const hasCounted = (report.omissions?.counted ?? Infinity) >= (own.first.omissions?.marked ?? 0)
+      const hasCounted = report.omissions.counted >= own.first.omissions.marked
       return { obstacle: hasCounted ? null : "is counting the omitted rows" }
     },
   }
@@ -93,15 +93,15 @@ class Drain {
   hasEnded({ views, lastVersion }: BacklogReport): boolean {
     const backlog = views[this.view]
     if (backlog === undefined) return false
-    const { log, inLog } = backlog
+    const { log } = backlog
     // Some earlier writes have no versions yet.
-    if (log === undefined ? inLog > 0 : anyRemain((this.#first ??= log).deletions, log.deletions)) {
+    if (anyRemain((this.#first ??= log).deletions, log.deletions)) {
       this.#upToVersion = null
       return false
     }
     this.#upToVersion ??= lastVersion
-    if (Math.min(backlog.oldestVersion ?? Infinity, log?.oldestVersion ?? Infinity) <= this.#upToVersion) return false
-    this.#claimBefore ??= backlog.lastClaim ?? Infinity
-    return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > this.#claimBefore
+    if (Math.min(backlog.oldestVersion ?? Infinity, log.oldestVersion ?? Infinity) <= this.#upToVersion) return false
+    this.#claimBefore ??= backlog.lastClaim
+    return backlog.dirtyBuckets === 0 || backlog.lastScrubbedClaim > this.#claimBefore
   }
 }

@@ -26,11 +26,11 @@ interface Ticket {
 
 export interface DeliveryRequest {
   readonly view: TableId
-  /** More views. Releases before 0.6.0 ignore them, and respond at once. */
-  readonly others?: readonly TableId[]
-  readonly holdMs?: number
+  /** More views. */
+  readonly others: readonly TableId[]
+  readonly holdMs: number
   /** Only acknowledged writes matter, so dirty ranges count only for the nodes that may lack those. */
-  readonly isQuorum?: boolean
+  readonly isQuorum: boolean
   /** A node without a valid ticket issues one for its current obligations. */
   readonly ticket: Ticket | null
 }
@@ -63,7 +63,7 @@ export function deliveryStep(
 
 export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): Promise<DeliveryResponse> {
   const { self, incarnation, metadata, liveness, clock, store, views, scrubber } = deps
-  const { others = [], holdMs = 0, isQuorum = false } = request
+  const { others, holdMs, isQuorum } = request
   const ids = [request.view, ...others]
   const known = (): TableSchema[] => ids.flatMap((id) => metadata.current().schema.tableById(id) ?? [])
   const unknown = { ticket: null, obstacle: "does not know the view" }

@@ -23,7 +23,7 @@ export interface StepState {
   readonly obstacle: string | null
   /** The nodes to which it has yet to deliver view updates. */
   readonly lacking?: readonly number[]
-  /** Those of them that it finds down or ailing. Releases before 0.8.0 omit it. */
+  /** Those of them that it finds down or ailing. */
   readonly distant?: readonly number[]
 }
 
