@@ -71,11 +71,12 @@ function proposalOn(cluster: SimulatedCluster, node: number): Promise<AcceptorSt
 
 /** Checks that each partition of the keyspace `moved` is stored on its `factor` replicas, and on no other node. */
 async function expectMoved(cluster: SimulatedCluster, when: "before" | "after", factor: number): Promise<void> {
+  const nodes = cluster.running.map(({ node }) => node).sort()
   expect(cluster.state.move).toBeNull()
-  expect(cluster.state.nodes.map(({ state }) => state)).toEqual(["normal", "normal", "normal"])
+  expect(cluster.state.nodes.map(({ state }) => state)).toEqual(nodes.map(() => "normal"))
   for (const [column, table] of ["t", "by_v"].entries()) {
     const stored = new Map<number, number[]>()
-    for (const node of NODES) {
+    for (const node of nodes) {
       for (const key of await storedKeys(cluster, node, "moved", table))
         stored.set(key.readInt32BE(), [...(stored.get(key.readInt32BE()) ?? []), node])
     }
@@ -88,7 +89,7 @@ async function expectMoved(cluster: SimulatedCluster, when: "before" | "after", 
     })
     expect(stored, table).toEqual(new Map(replicas))
   }
-  for (const node of NODES) await expectOn(cluster, node, movedResults(when))
+  for (const node of nodes) await expectOn(cluster, node, movedResults(when))
 }
 
 describe.each(THREE_NODE_RELEASES)("the archives of %s", (commit) => {
@@ -165,6 +166,14 @@ describe.each(THREE_NODE_RELEASES)("the archives of %s", (commit) => {
     expect(first.state.move).toMatchObject({ kind: "join", node: 3, step: "switch" })
     expect(await storedKeys(first, 1, "moved", "t")).toHaveLength(MOVED_ROWS.after.length)
     await expectMoved(await openAll(joining), "after", 2)
+  })
+
+  test("the join is reverted if the joining node is removed", async () => {
+    const cluster = install(joining, 60_000, CONFIG)
+    await startTogether(cluster, [1, 2])
+    await operate(cluster, 1, "removenode", { host: "127.0.0.3" })
+    await untilMembers(cluster, 2)
+    await expectMoved(cluster, "after", 2)
   })
 
   test("the snapshot is imported", async () => {

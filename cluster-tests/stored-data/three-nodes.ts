@@ -74,7 +74,7 @@ export const STALLED_BATCH = `BEGIN BATCH INSERT INTO ks.batched (k, v) VALUES (
   INSERT INTO ks.batched (k, v) VALUES (902, 2); APPLY BATCH`
 export const STALLED_PROPOSAL = "INSERT INTO ks.locks (k, v) VALUES (903, 3) IF NOT EXISTS"
 
-/** Queries with int columns, and their rows as sorted lines. */
+/** Queries, and their rows as sorted lines. */
 export type Results = Readonly<Record<string, readonly string[]>>
 
 export const RESULTS_BEFORE_KILL: Results = {
