@@ -357,8 +357,7 @@ async function nodeCountOf(options: NodeOptions, config: NodeConfig): Promise<nu
   if (options.nodes !== "auto") return options.nodes
   if (isNewReplacement(options)) {
     const { askNodeCount } = await import("../node/process/ask-node-count.ts")
-    const count = await askNodeCount(config)
-    if (count !== null) return replacementNodeCount(options.data, count)
+    return replacementNodeCount(options.data, await askNodeCount(config))
   }
   return automaticNodeCount(options, { cores: availableParallelism(), memoryBytes: availableMemory() })
 }

@@ -31,9 +31,7 @@ import type { PartitionSource } from "../storage/merge/partition-source.ts"
 import { SSTableCursor } from "../storage/sstable/sstable-source.ts"
 import { SSTable } from "../storage/sstable/sstable.ts"
 import { Fragments } from "../storage/merge/row-merge.ts"
-import { readMembership } from "../node/members/membership.ts"
-import { type Proposal, applyCommitted, logStart } from "../node/metadata/metadata-entry.ts"
-import { readLog } from "../node/raft/log-file.ts"
+import { readCommittedMembership } from "../node/members/membership.ts"
 import { systemKeyspaces } from "../node/system-tables/system-keyspaces.ts"
 import { isClaimed } from "../node/support/layout.ts"
 
@@ -105,11 +103,7 @@ function findTable(disk: RealDisk, path: string): TableDescriptor {
   if (system !== undefined) return system.descriptor
   const store = resolve(folder, "../..")
   const directory = isClaimed(disk, store) ? store : dirname(store)
-  const state = readMembership(disk, directory)?.state
-  const schema =
-    state === undefined
-      ? undefined
-      : applyCommitted(state, readLog<Proposal>(disk, directory, logStart(state)).saved).schema
+  const schema = readCommittedMembership(disk, directory)?.state.schema
   const table = schema?.keyspaces.flatMap(({ tables }) => tables).find((each) => each.id === id)
   if (table === undefined)
     throw new UnknownTableError(

@@ -7,7 +7,7 @@ export interface DialectClaim {
   readonly isConfirmed: boolean
 }
 
-/** The claim of a release without dialects. */
+/** The claim of a handshake that names no dialect. */
 export const IMPLIED_CLAIM: DialectClaim = { name: "cassandra-5", isConfirmed: true }
 
 /** Returns the reason for refusing a node of the dialect `theirs`. The text is part of the internode protocol. */

@@ -116,12 +116,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
     const membership = readMembership(disk, `${unfinished}/${node}`)
     // A node that had not joined yet has no cluster id to change. It joins through its seeds when the fork starts.
     if (membership === null) continue
-    const { state, unfinished: next } = membership
-    await writeMembership(disk, `${unfinished}/${node}`, {
-      ...membership,
-      state: { ...state, clusterId },
-      ...(next === undefined ? {} : { unfinished: { ...next, clusterId } }),
-    })
+    await writeMembership(disk, `${unfinished}/${node}`, { ...membership, state: { ...membership.state, clusterId } })
   }
   retryWhileBusy(() => renameSync(unfinished, target))
   return nodesIn(target)

@@ -41,7 +41,7 @@ const PORTS_ONLY = new Set(["coordinator", "storage", "cql", "data"])
 const PARTS: Readonly<Record<string, string>> = {
   cli: "main.ts simulate chaos sstables backup load nodetool view-command.ts import console local shell client cdc-command.ts sstable-dump.ts separate-copy-command.ts several-nodes.ts packaging options",
   simulation: "operator scenario embedded workloads checkers lasting testbeds cluster client public-types.ts",
-  node: "kubernetes process admin local wiring operations metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
+  node: "kubernetes process admin local wiring operations metrics members migrations ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
   coordinator:
     "statements explain guardrails damage conversions transactions moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes builds replica.ts scans reads counters hints writes requests cluster",
   "coordinator/views":

@@ -7,13 +7,19 @@ import { FILES, ROOT } from "./repository.ts"
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
 const PAGES = FILES.filter((file) => /^docs\/.*\.md$/.test(file))
 
-test("of the pages for users, only the one on upgrades names earlier releases", () => {
-  const [, ...earlier] = Array.from(read("CHANGELOG.md").matchAll(/^## ([\d.]+)/gm), ([, version]) => version)
+test("of the pages for users, only those on upgrades name earlier releases", () => {
+  const table = read("docs/operations/older-releases.md").matchAll(/^\| ([\d.]+) \| \w+ \|/gm)
+  const earlier = Array.from(table, ([, version]) => version)
   expect(earlier).toContain("0.1.0")
-  const named = PAGES.filter((page) => !/^docs\/(internals\/|operations\/upgrades\.md)/.test(page)).flatMap((page) =>
+  const exempt = /^docs\/(internals\/|operations\/(upgrades|older-releases)\.md)/
+  const named = PAGES.filter((page) => !exempt.test(page)).flatMap((page) =>
     (read(page).match(/(?<![:\d.])\d+(\.\d+)+/g) ?? [])
       .filter((text) => earlier.includes(text))
       .map((text) => `${page}: ${text}`),
   )
   expect(named).toEqual([])
+})
+
+test("the changelog has the last two releases", () => {
+  expect(read("CHANGELOG.md").match(/^## /gm)).toHaveLength(2)
 })

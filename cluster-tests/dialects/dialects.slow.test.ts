@@ -67,11 +67,8 @@ test("a full restart changes the dialect, and a node that missed the change is r
 test("a directory opens in another dialect only once its schema no longer uses the first", async () => {
   const operated = await startOperated({ configure: () => SCYLLA })
   const { cluster } = operated
-  const identity = (): unknown => readStateFile(cluster.node(1).parts.ports.disk, "node1/identity")
-  expect(identity()).toMatchObject({ formatVersion: 2 })
   await run(cluster, 1, LOCAL_INDEX)
   await cluster.sleep(2000)
-  expect(identity()).toMatchObject({ formatVersion: 5 })
   await expect(changeTo(operated, "cassandra-5")).rejects.toThrow(CONFLICT)
   await changeTo(operated, "scylla")
   await run(cluster, 1, "DROP INDEX ks.by_v")

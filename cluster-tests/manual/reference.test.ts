@@ -6,7 +6,7 @@ import { renderPages } from "../../bench/manual/pages.ts"
 import { MEMORY_USES } from "../../node/system-tables/memory-uses.ts"
 import { commandReference, shellReference } from "./command-reference.ts"
 import { environmentReference } from "./environment-reference.ts"
-import { featureLevels, formatReference, unlistedFormats } from "./format-reference.ts"
+import { formatReference, unlistedFormats } from "./format-reference.ts"
 import { metricReference } from "./metric-reference.ts"
 import { nodetoolReference } from "./nodetool-reference.ts"
 import { settingReference } from "./setting-reference.ts"
@@ -46,11 +46,6 @@ test("the table of memory uses is current; otherwise run with UPDATE_GOLDENS=1",
 
 test("every format with a version is in format-reference.ts", () => {
   expect(unlistedFormats()).toEqual([])
-})
-
-test("the page on upgrades describes every feature level, with its first release", () => {
-  const page = readFileSync(join(import.meta.dirname, "../../docs/operations/upgrades.md"), "utf8")
-  expect(page.match(/^\| \d+ \| \S+/gm)).toEqual(featureLevels().map(({ level, release }) => `| ${level} | ${release}`))
 })
 
 test("the pages show the saved benchmark results; otherwise run `npm run bench -- manual --render`", () => {

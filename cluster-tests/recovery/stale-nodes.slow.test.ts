@@ -1,7 +1,7 @@
 // Tests that a node with stale data, such as an old copy of a disk or a removed node, is rejected as soon as it reaches
 // a peer, and that only an operator's command moves its files.
 import { expect, test, vi } from "vitest"
-import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { RELEASE } from "../../coordinator/cluster/release.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -102,7 +102,7 @@ test("--on-stale-data replace that was left in a service file moves nothing", as
   await cluster.wait(start(3, REPLACE))
   cluster.kill(3)
   const { peerAges } = cluster.node(1).parts
-  peerAges.heard(3, 1, 1_000_000, OWN_FEATURE_LEVEL)
+  peerAges.heard(3, 1, 1_000_000, RELEASE)
   for (let times = 2; times > 0; times--)
     await expect(cluster.wait(start(3, REPLACE))).rejects.toThrow(/old copy.*replace was ignored/)
   expect(setAside(cluster, 3)).toEqual([])
@@ -125,14 +125,6 @@ test("--on-stale-data replace moves nothing once the node has served", async () 
   cluster.heal()
   await cluster.sleep(10_000)
   expect([cluster.node(3).parts.admission.rejection?.why, setAside(cluster, 3)]).toEqual(["old", []])
-})
-
-test("a peer that is down still counts as upgraded after a restart", async () => {
-  const { cluster, start } = await startOperated()
-  await cluster.sleep(12_000)
-  cluster.kill(3)
-  await cluster.wait(start(1))
-  expect(cluster.node(1).parts.featureLevelOf(3)).toBe(OWN_FEATURE_LEVEL)
 })
 
 /** Makes node 3 count as stale while it runs, and then lets it be accepted again. */

@@ -68,7 +68,6 @@ test("a stale node with the flat layout moves its store aside", async () => {
   restoreDisk(cluster, 3, older)
   await cluster.wait(start(3, { onStaleData: "replace" }))
   expect(await run(cluster, 3, SCAN, CONSISTENCY.one)).toEqual(["1 1"])
-  expect(cluster.node(3).parts.identity.formatVersion).toBe(9)
   for (const directory of ["node3", `node3/superseded-${hostId}`])
     expect(disk.list(directory)).toEqual(expect.arrayContaining(["identity", "manifest", "tables", "commitlog"]))
 })

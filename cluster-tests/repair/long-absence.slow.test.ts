@@ -1,9 +1,6 @@
 // Tests that a node may be absent for any length of time, unless an earlier release has purged tombstones without it.
 import { describe, expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { parseHello } from "../../node/members/hello.ts"
-import { memberResponse } from "../../node/members/member-request.ts"
 import { writeStateFile } from "../../node/support/state-file.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
@@ -106,33 +103,6 @@ describe("after an upgrade", () => {
     await untilMembers(cluster, 3)
     expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
   })
-
-  test("a stale node of a release without hellos, which serves regardless of a verdict, is shut out", async () => {
-    const { cluster, start, log } = await upgraded(10)
-    for (const { parts } of cluster.running) {
-      const { peerChecks, peerJudge } = parts
-      const admits = peerChecks.admitsHeartbeat.bind(peerChecks)
-      vi.spyOn(peerJudge, "judge").mockReturnValue(null)
-      vi.spyOn(peerChecks, "admitsHeartbeat").mockImplementation((message, stamp) =>
-        admits(message, message.from === 3 ? { ...stamp, level: FEATURE_LEVEL.none } : stamp),
-      )
-    }
-    await cluster.wait(start(3))
-    await cluster.sleep(5000)
-    expect([1, 2].map((node) => cluster.node(node).liveness.isAlive(3))).toEqual([false, false])
-    expect(log).toContainEqual(expect.stringMatching(/^1: 10\.0\.0\.3:7000 is rejected: .*Upgrade it/))
-  })
-
-  test("a stale node of an earlier release is rejected, and is not told that it may replace itself", async () => {
-    const { cluster } = await upgraded(10)
-    await cluster.sleep(5000)
-    const { parts } = cluster.node(1)
-    const { hostId } = cluster.state.nodes[2]!
-    const hello = { ...parts.ownHello(), hostId, endpoint: "10.0.0.3:7000", runs: [{ id: 1, startAge: 1000 }] }
-    const [, , isMember, , isAway, areOthersUp, text] = await memberResponse(parts, hostId, JSON.stringify(hello))
-    expect([isMember, isAway, areOthersUp]).toEqual([true, true, false])
-    expect(parseHello(text)).toMatchObject({ servedSeconds: 0, verdict: { why: "away", areOthersUp: false } })
-  })
 })
 
 test("a node stops, and keeps its files, when a member of an earlier release reports it as away", async () => {
@@ -142,9 +112,7 @@ test("a node stops, and keeps its files, when a member of an earlier release rep
   const { peerJudge } = cluster.node(1).parts
   const judge = peerJudge.judge.bind(peerJudge)
   vi.spyOn(peerJudge, "judge").mockImplementation((hello) =>
-    hello.endpoint === "10.0.0.3:7000"
-      ? { why: "away", run: hello.runs.at(-1)!.id, areOthersUp: true as never }
-      : judge(hello),
+    hello.endpoint === "10.0.0.3:7000" ? { why: "away", run: hello.runs.at(-1)!.id } : judge(hello),
   )
   cluster.heal()
   await cluster.sleep(10_000)

@@ -1,5 +1,5 @@
 // Nodes of different releases compare these digests during a rolling upgrade. The values are those that release 0.4.0
-// computes for its own archive. A new way of hashing needs a feature level, not new values here.
+// computes for its own archive. A new way of hashing waits for the upgrade gate, not new values here.
 import { expect, test } from "vitest"
 import { ResponseWriter, digestResponse } from "../../coordinator/reads/read-response.ts"
 import { digestRange } from "../../data/store/range-digest.ts"

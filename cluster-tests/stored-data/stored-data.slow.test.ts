@@ -8,7 +8,8 @@ import { describe, expect, test } from "vitest"
 import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
-import { openMembership } from "../../node/members/membership.ts"
+import { readMembership } from "../../node/members/membership.ts"
+import { migrateDirectory } from "../../node/migrations/migrate-directory.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, run } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
@@ -188,7 +189,8 @@ test("such a table keeps sorting its vectors if a release that sorts them has si
   const cluster = install("9a3a0e9-vectors", 60_000)
   const { disk } = cluster.simulation.start(1)
   disk.appendFile("node1/metadata.log").close()
-  const membership = await cluster.wait(openMembership(disk, "node1"))
+  await cluster.wait(migrateDirectory(disk, "node1"))
+  const membership = readMembership(disk, "node1")
   const tables = membership?.state.schema.keyspaces.find(({ name }) => name === "ks")?.tables
   expect(tables?.map(({ keepsVectors }) => keepsVectors)).toEqual([undefined, undefined])
 })

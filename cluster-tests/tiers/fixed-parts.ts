@@ -26,11 +26,6 @@ export const FIXED_PARTS: readonly FixedPart[] = [
     name: "planted bugs under the operator workload",
     args: vitest("cluster-tests/planted/operator-search.long.test.ts"),
   },
-  ...["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"].map((version) => ({
-    name: `upgrade from release ${version}`,
-    args: vitest("cluster-tests/upgrades/rolling-upgrade.processes.test.ts"),
-    environment: { UPGRADE_FROM: version },
-  })),
   {
     name: "damaged SSTables of Cassandra",
     args: vitest("cluster-tests/sstables/fuzz.test.ts", "--testTimeout=600000"),

@@ -1,12 +1,8 @@
-// The views that rolling-upgrade.processes.test.ts creates on the earlier release, and then uses through both releases.
+// The views that rolling-upgrade.processes.test.ts creates on the previous release, and then uses through both releases.
 import { type Client, types } from "cassandra-driver"
 import { expect } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
-/**
- * Creates views and an index whose reads use newer messages once all nodes are upgraded. Returns a function that checks
- * those reads through every coordinator.
- */
+/** Creates views and an index that replicas filter. Returns a function that checks their reads through every coordinator. */
 export async function createShortcutReads(client: Client): Promise<() => Promise<void>> {
   const consistency = types.consistencies.all
   await client.execute("CREATE TABLE ks.jobs (id int PRIMARY KEY, status text, team int, tags set<int>)")
@@ -38,7 +34,7 @@ export async function createShortcutReads(client: Client): Promise<() => Promise
           query,
         ).toEqual(values)
       }
-      // After one search for each shard of the index, an upgraded node answers in one local pass.
+      // After one search for each shard of the index, a node answers in one local pass.
       for (let team = 0; team < 70; team++) {
         const options = { host, consistency: types.consistencies.one }
         const { rows } = await client.execute(`SELECT id FROM ks.jobs WHERE team = ${team}`, [], options)
@@ -49,19 +45,19 @@ export async function createShortcutReads(client: Client): Promise<() => Promise
 }
 
 /**
- * Creates a view on a schedule and, if the feature level allows, one with stages and null keys, and one with totals.
+ * Creates a view on a schedule, one with stages and null keys, and one with totals.
  * Returns a function that writes through each coordinator, and reads the result through all.
  */
-export async function createChangingViews(client: Client, level: number): Promise<() => Promise<void>> {
+export async function createChangingViews(client: Client): Promise<() => Promise<void>> {
   const consistency = types.consistencies.all
   await client.execute("CREATE TABLE ks.sales (id int PRIMARY KEY, shop int, amount int)")
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.tally AS SELECT count(*) FROM ks.sales WITH refresh = {'every': '5s'}",
   )
   const rankings = [
-    { name: "best", options: "", since: FEATURE_LEVEL.viewSemantics },
-    { name: "best_totals", options: "AND aggregation = 'totals'", since: FEATURE_LEVEL.viewStamps },
-  ].filter(({ since }) => since <= level)
+    { name: "best", options: "" },
+    { name: "best_totals", options: "AND aggregation = 'totals'" },
+  ]
   for (const { name, options } of rankings)
     await client.execute(`CREATE MATERIALIZED VIEW ks.${name} AS SELECT shop, sum(amount)::int AS total FROM ks.sales
       GROUP BY shop ORDER BY total DESC LIMIT 2 WITH semantics = 'sql' ${options}`)

@@ -1,189 +1,118 @@
-// A rolling upgrade of three nodes from an earlier release to this one, under load. Needs the git history.
-//
-//   UPGRADE_FROM=0.2.0 npx vitest run cluster-tests/upgrades/rolling-upgrade.processes.test.ts
-import { type ChildProcess, execFileSync, spawn } from "node:child_process"
-import { once } from "node:events"
-import { existsSync, readFileSync, symlinkSync } from "node:fs"
-import { join, resolve } from "node:path"
-import { Client, types } from "cassandra-driver"
-import { expect, onTestFailed, onTestFinished, test } from "vitest"
-import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { addressAfter } from "../../node/local/local-cluster.ts"
-import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
-import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
-import { sampled } from "../tiers/sample.ts"
+// Rolling upgrades of three real nodes to this release, under load.
+import { readFileSync, readdirSync, statSync } from "node:fs"
+import { join } from "node:path"
+import { crc32 } from "node:zlib"
+import { expect, test } from "vitest"
+import { PREVIOUS_RELEASE, RELEASE, RELEASE_NAMES } from "../../coordinator/cluster/release.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { ROLLING_FORMAT, readIdentity } from "../../node/support/identity.ts"
+import { LAUNCHER } from "../processes/launcher.ts"
 import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
-import { throttle } from "../processes/throttle.ts"
+import { POLL_OPTIONS, RealNodes } from "./real-nodes.ts"
 
-/** The version or commit to upgrade from. The default is the previous release. */
-const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.7.0")
-const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
+const [TOO_OLD, PREVIOUS, OWN] = [PREVIOUS_RELEASE - 1, PREVIOUS_RELEASE, RELEASE].map((each) => RELEASE_NAMES[each]!)
+const UPGRADED = `The cluster is upgraded to ${OWN}`
 
-/** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
-function commitOf(name: string): string {
-  const guide = readFileSync(new URL("../../docs/operations/upgrades.md", import.meta.url), "utf8")
-  return [...guide.matchAll(/^\| ([\d.]+) \| (\w+) \|/gm)].find(([, version]) => version === name)?.[2] ?? name
-}
-
-/** Returns a function that records a step. A failed test prints the steps, since a timeout has no useful stack. */
-function recordSteps(): (name: string) => void {
-  const begunMs = performance.now()
-  const steps: string[] = []
-  onTestFailed(() => console.error(steps.join("\n")))
-  return (name) => void steps.push(`${Math.round((performance.now() - begunMs) / 1000)} s: ${name}`)
-}
-
-function dependenciesOf(checkout: string): string {
-  return JSON.stringify(JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")).dependencies)
-}
-
-/** Installs the earlier commit into `directory`, and returns the path of its launcher. */
-function installEarlier(directory: string): string {
-  execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(directory, "earlier.tar"), EARLIER])
-  execFileSync("tar", ["xf", "earlier.tar"], { cwd: directory })
-  const earlier = join(directory, "earlier")
-  // The link is above the checkout, so that each release caches its own bundle.
-  if (dependenciesOf(earlier) === dependenciesOf("."))
-    symlinkSync(resolve("node_modules"), join(directory, "node_modules"))
-  else execFileSync("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd: earlier, stdio: "pipe" })
-  return join(directory, "earlier/node/launch.mjs")
-}
-
-/** Releases before 0.3.0 have no feature levels. */
-async function featureLevelOf(launcher: string): Promise<number> {
-  const file = join(launcher, "../../coordinator/cluster/features.ts")
-  return existsSync(file) ? (await import(file)).OWN_FEATURE_LEVEL : 0
-}
-
-test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
-  const step = recordSteps()
-  const directory = temporaryDirectory()
-  const nodes: ChildProcess[] = []
-  const client = new Client({
-    contactPoints: [FIRST_ADDRESS],
-    localDataCenter: "datacenter1",
-    socketOptions: sampled({ readTimeout: 90_000 }, {}),
-    queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 },
-  })
-  const stop = async (node: ChildProcess): Promise<unknown> => node.kill("SIGTERM") && once(node, "exit")
-  onTestFinished(() =>
-    client
-      .shutdown()
-      .then(() => Promise.all(nodes.map(stop)))
-      .then(directory.remove),
-  )
-  const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
-    step(`starting node ${index}`)
-    const address = addressAfter(FIRST_ADDRESS, index)
-    const args = [
-      "node",
-      "--data",
-      join(directory.path, address),
-      "--address",
-      address,
-      "--admin-address",
-      address,
-      "--seeds",
-      `${FIRST_ADDRESS}:7000`,
-      // The full run also fails if a request stalls, which needs an idle machine.
-      ...sampled(LONG_TIMEOUTS, []),
-      ...more,
-    ]
-    const node = (nodes[index] = spawn(process.execPath, [launcher, ...args], {
-      stdio: ["ignore", "ignore", "inherit", "ipc"],
-    }))
-    await Promise.race([once(node, "message"), once(node, "exit")])
-    expect(node.exitCode).toBeNull()
-    step(`started node ${index}`)
-  }
-  const nodetool = async (index: number, ...args: string[]): Promise<void> => {
-    step(`nodetool ${args.join(" ")} on node ${index}`)
-    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...args)).toMatchObject({
-      code: 0,
-      error: "",
-    })
-    step("nodetool ended")
-  }
-  step("installing the earlier release")
-  const earlier = installEarlier(directory.path)
-  const earlierLevel = await featureLevelOf(earlier)
-  await start(0, earlier, "--begin")
-  for (const index of [1, 2]) await start(index, earlier)
-  await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
-  await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
-  await client.execute(
-    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
-  )
-  // Release 0.2.0 ignores the condition; once all nodes are upgraded, the view is rebuilt.
-  await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
-  await client.execute(
-    "CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL " +
-      "GROUP BY shop WITH synchronous_updates = true",
-  )
-  await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
-  await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
-  const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
-  const sentBefore = await sent()
-  if (EARLIER === commitOf("0.2.0")) expect(sentBefore).toBe(2)
+test("no request fails; DDL, conditional updates, repair and range movements work beside the previous release", async () => {
+  const nodes = new RealNodes()
+  const { client } = nodes
+  const previous = nodes.install(PREVIOUS)
+  await nodes.begin(previous)
+  await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int)")
+  for (const id of [1, 2]) await client.execute(`INSERT INTO ks.orders (id, shop) VALUES (${id}, 7)`)
   const checkShortcutReads = await createShortcutReads(client)
-  const checkChangingViews = await createChangingViews(client, earlierLevel)
-
-  const failures: string[] = []
-  let count = 0
-  let isDone = false
-  const load = Array.from({ length: 2 }, async () => {
-    while (!isDone && failures.length < 20) {
-      await throttle(50)
-      const k = count++
-      await client
-        .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })
-        .then(async () =>
-          expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k], { prepare: true })).first()["v"]).toBe(k),
-        )
-        .catch((error: unknown) => failures.push(String(error)))
-    }
-  })
+  const checkChangingViews = await createChangingViews(client)
+  const endLoad = nodes.startLoad()
   for (const index of [0, 1, 2]) {
-    expect(await sent()).toBe(sentBefore)
-    await nodetool(index, "drain")
-    await stop(nodes[index]!)
-    await start(index, LAUNCHER)
-    // The driver forgets the fourth node a second after it has left.
-    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), POLL_OPTIONS).toEqual([true, true, true])
+    await nodes.roll(index, LAUNCHER)
     for (const [place, host] of client.hosts.values().entries()) {
       await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
-      expect(
-        (await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied(),
-      ).toBe(place === 0)
+      const insert = await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })
+      expect(insert.wasApplied()).toBe(place === 0)
     }
-    step("reading the views and the index")
     await checkShortcutReads()
     await checkChangingViews()
-    const host = client.hosts.get(`${addressAfter(FIRST_ADDRESS, index)}:9042`)
-    const newView = `CREATE MATERIALIZED VIEW ks.later${index} AS SELECT count(*) FROM ks.orders GROUP BY shop`
-    const isRefused = index < 2 && earlierLevel < OWN_FEATURE_LEVEL
-    expect(await client.execute(newView, [], { host }).then(() => "created", String)).toContain(
-      isRefused ? `requires every node to be upgraded: ${addressAfter(FIRST_ADDRESS, index + 1)}:7000` : "created",
+    const newView = "CREATE MATERIALIZED VIEW ks.later AS SELECT count(*) FROM ks.orders GROUP BY shop"
+    expect(await client.execute(newView, [], { host: nodes.hostOf(index) }).then(() => "created", String)).toContain(
+      index < 2 ? `requires every node to be upgraded: ${nodes.addressOf(index + 1)}:7000` : "created",
     )
-    if (!isRefused) {
-      await client.execute(`WAIT FOR VIEW ks.later${index} USING TIMEOUT 80s`, [], { readTimeout: 90_000 })
-      for (const reader of client.hosts.values()) {
-        const { rows } = await client.execute(`SELECT count FROM ks.later${index}`, [], { host: reader })
-        expect(rows.map((row) => Number(row.get(0)))).toEqual([2])
-      }
+    await nodes.nodetool(1, "repair", "--full", "ks", "t")
+    if (index === 0) {
+      await nodes.start(3, LAUNCHER)
+      await nodes.nodetool(3, "decommission")
     }
-    await nodetool(1, "repair", "--full", "ks", "t")
-    if (index > 0) continue
-    await start(3, LAUNCHER)
-    await nodetool(3, "decommission")
+    if (index === 1) {
+      await nodes.roll(0, previous)
+      await checkShortcutReads()
+      await checkChangingViews()
+      await nodes.roll(0, LAUNCHER)
+    }
   }
-  isDone = true
-  await Promise.all(load)
-  console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
-  expect(failures).toEqual([])
-  await expect.poll(sent, POLL_OPTIONS).toBe(1)
-  for (const table of ["t", "by_v"])
-    await expect
-      .poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, POLL_OPTIONS)
-      .toBe(count)
+  await client.execute("WAIT FOR VIEW ks.later USING TIMEOUT 80s", [], { readTimeout: 90_000 })
+  for (const host of client.hosts.values()) {
+    const { rows } = await client.execute("SELECT count FROM ks.later", [], { host })
+    expect(rows.map((row) => Number(row.get(0)))).toEqual([2])
+  }
+  await endLoad()
+  await nodes.expectRows()
 })
+
+test("without extended views, the nodes roll from directories of an early format, and go back only before the last", async () => {
+  const nodes = new RealNodes()
+  const previous = nodes.install(PREVIOUS)
+  await nodes.begin(previous)
+  expect(readIdentity(new RealDisk(), nodes.directoryOf(0))!.formatVersion).toBeLessThan(ROLLING_FORMAT)
+  const endLoad = nodes.startLoad()
+  for (const index of [0, 1]) await nodes.roll(index, LAUNCHER)
+  await nodes.client.execute("CREATE TABLE ks.more (k int PRIMARY KEY) WITH default_time_to_live = 86400")
+  await nodes.client.execute("INSERT INTO ks.more (k) VALUES (1)")
+  for (const verb of ["flush", "compact", "snapshot"]) await nodes.nodetool(0, verb, "ks")
+  for (const index of [0, 1]) await nodes.roll(index, previous)
+  expect((await nodes.client.execute("SELECT k FROM ks.more", [], { host: nodes.hostOf(0) })).rowLength).toBe(1)
+
+  for (const index of [2, 1]) await nodes.roll(index, LAUNCHER)
+  expect(nodes.logs.join()).not.toContain(UPGRADED)
+  await nodes.roll(0, LAUNCHER)
+  await expect.poll(() => nodes.logs.map((log) => log.includes(UPGRADED)), POLL_OPTIONS).toEqual([true, true, true])
+  await expect(nodes.roll(1, previous)).rejects.toThrow("was written by a newer release")
+  await nodes.start(1, LAUNCHER)
+  await endLoad()
+  await nodes.expectRows()
+})
+
+test("beside an older release, a node exits before it writes anything, and the cluster upgrades once it is stopped", async () => {
+  const nodes = new RealNodes()
+  const old = nodes.install(TOO_OLD)
+  await nodes.begin(old)
+  const endLoad = nodes.startLoad()
+  await nodes.nodetool(0, "drain")
+  await nodes.stop(0)
+  const before = checksumsIn(nodes.directoryOf(0))
+  // The node is its own only seed, so it must ask the members.
+  await expect(nodes.start(0, LAUNCHER)).rejects.toThrow(
+    `:7000 runs a release before ${PREVIOUS}, and a rolling upgrade to ${OWN} must start from ${PREVIOUS}. The data ` +
+      `directory is unchanged. Either stop all nodes and then start them on ${OWN}, or upgrade all nodes to ${PREVIOUS} first`,
+  )
+  expect(checksumsIn(nodes.directoryOf(0))).toEqual(before)
+  await nodes.start(0, old)
+  await nodes.untilAllUp()
+  await endLoad()
+
+  await Promise.all([0, 1, 2].map((index) => nodes.stop(index)))
+  await Promise.all([0, 1].map((index) => nodes.start(index, LAUNCHER)))
+  // A node that has migrated its directory keeps running beside an old one.
+  await nodes.start(2, old)
+  await expect
+    .poll(() => nodes.logs[0], POLL_OPTIONS)
+    .toContain(`${nodes.addressOf(2)}:7000 is rejected: it runs a release before ${PREVIOUS}`)
+  await nodes.stop(2)
+  await nodes.start(2, LAUNCHER)
+  await expect.poll(() => nodes.logs.map((log) => log.includes(UPGRADED)), POLL_OPTIONS).toEqual([true, true, true])
+  await nodes.untilAllUp()
+  await nodes.expectRows()
+})
+
+function checksumsIn(directory: string): Record<string, number> {
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" }).map((name) => join(directory, name))
+  return Object.fromEntries(paths.map((path) => [path, statSync(path).isFile() ? crc32(readFileSync(path)) : 0]))
+}

@@ -1,18 +1,14 @@
-// A new view that Cassandra would refuse records its coordinator's feature level. older-releases.test.ts covers the others.
+// A new view that Cassandra would refuse has the number of its coordinator's release as a stamp.
 import { expect, test } from "vitest"
-import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { requiredRelease, whyTooOld } from "../../coordinator/cluster/required-release.ts"
-import { STAMP_RELEASES } from "../../coordinator/views/jobs/view-release.ts"
+import { RELEASE, RELEASE_NAMES } from "../../coordinator/cluster/release.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
-import { directoryFormatOf } from "../../node/support/identity.ts"
-import { featureLevels } from "../manual/format-reference.ts"
-import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
-import { ViewSession } from "../simulated/view-session.ts"
 import { hasCurrentPlan } from "../../data/views/view-semantics.ts"
+import { ownVersion } from "../../node/support/own-version.ts"
+import { downgradeAll, omitStamps } from "../simulated/previous-release.ts"
+import { ViewSession } from "../simulated/view-session.ts"
 
-const PREVIOUS_LEVEL = OWN_FEATURE_LEVEL - 1
-const REFUSAL = "The materialized view k.v requires every node to be upgraded: 10.0.0.1:7000"
+const REFUSAL = "The materialized view k.v requires every node to be upgraded: 10.0.0.2:7000"
 const CASSANDRA = "SELECT * FROM k.t WHERE a IS NOT NULL AND p IS NOT NULL PRIMARY KEY (a, p)"
 const STAGED = "SELECT a, count(*) AS n FROM k.t GROUP BY a ORDER BY n DESC LIMIT 1 WITH semantics = 'sql'"
 
@@ -23,9 +19,9 @@ function stampsIn({ keyspaces }: SchemaDescriptor): (number | undefined)[] {
 }
 
 test("beside the previous release, only Cassandra's own views are created", async () => {
-  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  const session = await ViewSession.start(1, { nodes: 2 }, 1)
+  await downgradeAll(session.cluster)
   await session.run("ALTER TABLE k.t ADD marks frozen<list<int>>")
-  pretendLevel(session.cluster, PREVIOUS_LEVEL)
   for (const query of [
     "SELECT marks[(1)] AS m, count(*) AS n FROM k.t WHERE marks[(1)] IS NOT NULL GROUP BY 1 WITH semantics = 'sql'",
     "SELECT a, count(*) FROM k.t GROUP BY a",
@@ -37,11 +33,11 @@ test("beside the previous release, only Cassandra's own views are created", asyn
     await expect(session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`), query).rejects.toThrow(REFUSAL)
   await session.run(`CREATE MATERIALIZED VIEW k.v AS ${CASSANDRA}`)
   await session.run(`CREATE MATERIALIZED VIEW k.w AS ${CASSANDRA} WITH semantics = 'cql'`)
-  expect(requiredRelease(session.cluster.state.schema).level).toBe(0)
+  expect(stampsIn(session.cluster.state.schema)).toEqual([undefined])
   expect(await session.rows("PREVIEW SELECT a, count(*) AS n FROM k.t GROUP BY a")).toEqual([{ a: 0, n: 1 }])
 })
 
-test("a stamp excludes the previous release, and outlasts schema changes, refreshes and a restore", async () => {
+test("a stamp outlasts schema changes, refreshes and a restore", async () => {
   const session = await ViewSession.start(1, { nodes: 1 }, 1)
   for (const text of [
     "CREATE MATERIALIZED VIEW k.plain AS SELECT * FROM k.t PRIMARY KEY (a, b, p)",
@@ -58,22 +54,20 @@ test("a stamp excludes the previous release, and outlasts schema changes, refres
     `CREATE OR REPLACE MATERIALIZED VIEW k.w AS ${STAGED}`,
   ]) {
     await session.run(text)
-    expect(stampsIn(session.cluster.state.schema), text).toEqual([OWN_FEATURE_LEVEL])
+    expect(stampsIn(session.cluster.state.schema), text).toEqual([RELEASE])
   }
   const { schema } = session.cluster.state
-  expect(stampsIn(withAllViewsCurrent(schema))).toEqual([OWN_FEATURE_LEVEL])
-  expect(whyTooOld(schema, PREVIOUS_LEVEL)).toContain("requires a newer release")
-  expect(directoryFormatOf(schema)).toBe(11)
+  expect(stampsIn(withAllViewsCurrent(schema))).toEqual([RELEASE])
 })
 
 test("a stored view is refreshed beside the previous release, and gets a stamp only when it is compiled", async () => {
-  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  const session = await ViewSession.start(1, { nodes: 2 }, 1)
   const { cluster } = session
+  const releases = await downgradeAll(cluster)
   const unstamped = omitStamps(cluster)
   await session.run(`CREATE MATERIALIZED VIEW k.v AS ${STAGED} AND refresh = {'every': '10s'}`)
   await session.run("WAIT FOR VIEW k.v")
   unstamped.mockRestore()
-  const older = pretendLevel(cluster, PREVIOUS_LEVEL)
   await session.run("INSERT INTO k.t (p, a) VALUES (1, 0)")
   await cluster.sleep(25_000)
   expect(await session.one("SELECT n FROM k.v")).toEqual({ n: 2 })
@@ -90,9 +84,12 @@ test("a stored view is refreshed beside the previous release, and gets a stamp o
   expect(stampsIn(cluster.state.schema)).toEqual([undefined])
   const replace = `CREATE OR REPLACE MATERIALIZED VIEW k.v AS ${STAGED}`
   for (const text of [replace, "CREATE INDEX ON k.v (a)"]) await expect(session.run(text)).rejects.toThrow(REFUSAL)
-  older.mockRestore()
+  releases.clear()
+  cluster.kill(2)
+  await cluster.restart(2)
+  await cluster.sleep(1000)
   for (const text of [replace, "WAIT FOR VIEW k.v"]) await session.run(text)
-  expect(cluster.table("k", "v").descriptor.featureLevel).toBe(OWN_FEATURE_LEVEL)
+  expect(cluster.table("k", "v").descriptor.featureLevel).toBe(RELEASE)
 })
 
 test("an earlier release's view keeps its rows when an index or another aggregation stamps it", async () => {
@@ -125,7 +122,7 @@ test("view_status names the release that compiled a view, until the view is repl
   await create("staged", STAGED)
   await create("sums", "SELECT count(*) AS n FROM k.t WITH semantics = 'sql'")
   await create("dependent", "SELECT a, n FROM k.staged WITH semantics = 'sql'")
-  stamp.mockReturnValue(FEATURE_LEVEL.viewStamps)
+  stamp.mockReturnValue(10)
   await create("stamped", STAGED)
   stamp.mockRestore()
   await create("cassandra", CASSANDRA)
@@ -134,7 +131,7 @@ test("view_status names the release that compiled a view, until the view is repl
   await session.run("ALTER MATERIALIZED VIEW k.cassandra WITH synchronous_updates = true")
   await session.run("ALTER MATERIALIZED VIEW k.sums WITH aggregation = 'totals'")
   await session.run("REFRESH MATERIALIZED VIEW CONCURRENTLY k.stamped")
-  const [old, own] = ["0.5.0 or earlier", STAMP_RELEASES[OWN_FEATURE_LEVEL]]
+  const [old, own] = ["0.5.0 or earlier", RELEASE_NAMES[RELEASE]]
   const others = { filtered: old, sums: old, stamped: "0.6.0", cassandra: null }
   expect(await releases()).toEqual({ ...others, staged: old, dependent: old })
 
@@ -143,7 +140,6 @@ test("view_status names the release that compiled a view, until the view is repl
   expect(await releases()).toEqual({ ...others, staged: own, dependent: own })
 })
 
-test("every level that a stamp can have names its release", () => {
-  const stamped = featureLevels().filter(({ level }) => level >= FEATURE_LEVEL.viewStamps)
-  expect(STAMP_RELEASES).toEqual(Object.fromEntries(stamped.map(({ level, release }) => [level, release])))
+test("the release has the name in package.json", () => {
+  expect(RELEASE_NAMES[RELEASE]).toBe(ownVersion())
 })

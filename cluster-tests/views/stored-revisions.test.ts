@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
-import { omitStamps } from "../simulated/older-nodes.ts"
+import { omitStamps } from "../simulated/previous-release.ts"
 
 const HOUR = "extract(hour FROM to_timestamp(b) AT TIME ZONE 'Asia/Tokyo')::int"
 

@@ -17,6 +17,7 @@ import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata
 import type { Move, MoveChange, Ownership } from "./move.ts"
 import { applyMove, atCopyStart, checkNoLostNodes, ringMembers } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
+import { RELEASE } from "./release.ts"
 import { gapsBetween } from "./removal-gaps.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
@@ -43,12 +44,14 @@ export interface MetadataState extends Ownership {
   /** Distinguishes clusters that have the same name. */
   readonly clusterId: string
   /**
-   * Set in clusters that were created by 0.7.0 or later. Others may have gocql sessions that know every node, and gocql
+   * Set when a cluster is created. A cluster without the mark may have gocql sessions that know every node, and gocql
    * drops a whole address when one of its nodes disappears from the peers.
    */
   readonly gocqlByAddress?: true
-  /** The same for the releases of gocql that send no name, in clusters that were created by 0.8.0 or later. */
+  /** The same for the releases of gocql that send no name. */
   readonly namelessGocqlByAddress?: true
+  /** The number of the last release that every member has run (release.ts). Absent until the log has recorded one. */
+  readonly release?: number
   readonly epoch: Epoch
   readonly schemaEpoch: Epoch
   /**
@@ -169,6 +172,9 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
       }
     case "remove":
       return applyRemove(state, change.node, epoch)
+    case "upgrade":
+      if (change.release > RELEASE) throw newerChangeError(change)
+      return { ...state, epoch, release: Math.max(state.release ?? 0, change.release) }
     case "marks":
     case "fence":
     case "assassinate":
@@ -208,11 +214,13 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
       }
     }
     default:
-      // Skipping an unknown change would make this node's state diverge from that of the other nodes.
-      throw new Error(
-        `the metadata change "${(change satisfies never as Change).kind}" comes from a newer release: upgrade this node`,
-      )
+      throw newerChangeError(change satisfies never)
   }
+}
+
+/** Skipping an unknown change would make this node's state diverge from that of the other nodes. */
+function newerChangeError({ kind }: Change): Error {
+  return new Error(`the metadata change "${kind}" comes from a newer release: upgrade this node`)
 }
 
 function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch): MetadataState {
@@ -480,6 +488,9 @@ class StateSnapshot implements Snapshot {
   }
   get clusterName(): string {
     return this.state.clusterName
+  }
+  get isUpgraded(): boolean {
+    return this.state.release === RELEASE
   }
   get schemaEpoch(): Epoch {
     return this.state.schemaEpoch

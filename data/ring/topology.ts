@@ -30,7 +30,7 @@ export interface NodeDescriptor {
   readonly rack: string
   /** The id of the machine, if the node runs under `--nodes`. See coordinator/cluster/machines.ts. */
   readonly machine?: string
-  /** Recorded with `machine` since 0.6.0. It is only shown to operators: nothing connects to it. */
+  /** Recorded with `machine`. It is only shown to operators: nothing connects to it. */
   readonly adminPort?: number
   /** The address and port for internode connections. */
   readonly listenAddress: string
@@ -39,10 +39,7 @@ export interface NodeDescriptor {
   readonly nativeAddress: string
   readonly nativePort: number
   readonly releaseVersion: string
-  /**
-   * The node's feature level (which kinds of metadata its release understands) when it joined. It is absent for a
-   * release without feature levels.
-   */
+  /** The number of the node's release when it joined (coordinator/cluster/release.ts), if that release sent one. */
   readonly featureLevel?: number
   /** The node's tokens as decimal text. A node without tokens coordinates requests but owns no data. */
   readonly tokens: readonly string[]

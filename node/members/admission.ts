@@ -88,7 +88,7 @@ export class Admission {
     return why === "left" || own === null
   }
 
-  /** Only an "old" report can be withdrawn. An earlier release does so if it concludes that all disks were restored. */
+  /** Only an "old" report can be withdrawn. A peer does so if it no longer remembers a later state of this disk. */
   #withdraw(by: string): void {
     if (this.#reports.get(by) !== "old") return
     this.#reports.delete(by)

@@ -28,7 +28,7 @@ const MAX_RUNS = 32
  * property names are part of the format.
  */
 export interface DiskRun {
-  /** Never 0, which stands for a release without runs. */
+  /** Never 0, which in the file `peer-ages` stands for an unknown run. */
   readonly id: number
   readonly startAge: number
 }
@@ -90,7 +90,7 @@ export class DiskAge {
 /** Whether a disk with these runs has passed through the given moment. If not, it is an old copy. */
 export function hasSeen(runs: readonly DiskRun[], { run, age }: DiskMoment): boolean {
   // An unlisted run is either older than the list or unknown to a copy; both are compared with the first listed run.
-  // Older releases (run 0) record no runs, so they are compared with the current one.
+  // A moment without a run (0) is compared with the current run.
   const next = run === 0 ? runs.at(-1) : runs[runs.findIndex(({ id }) => id === run) + 1]
   return next === undefined || next.startAge >= age
 }

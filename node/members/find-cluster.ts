@@ -88,8 +88,7 @@ export async function findMembership(
  * logs diverged. The node then asks to replace the dead member at its own address, and finally to join as a new node.
  */
 async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<Membership>): Promise<Membership> {
-  // A leader of an earlier release does not accept brackets around an IPv6 address.
-  const fallbacks = config.isSuperseded === true ? [`${config.broadcastAddress}:${config.listenPort}`, ""] : []
+  const fallbacks = config.isSuperseded === true ? [formatEndpoint(config.broadcastAddress, config.listenPort), ""] : []
   let refusal: JoinRefusedError | undefined
   for (const replace of [config.replace ?? "", ...fallbacks]) {
     try {

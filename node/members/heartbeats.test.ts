@@ -40,6 +40,8 @@ class Bench {
       down: (node) => this.heard.push(`${node} down`),
       onHeartbeat: () => undefined,
       onPeerTime: () => undefined,
+      admitsRelease: () => true,
+      isTooOld: () => false,
       admits: () => true,
       isAdmitted: () => true,
       stamp: () => ({ run: 1, age: 0, term: 0, timeline: 0 }),
@@ -68,8 +70,8 @@ class Bench {
     const envelope = new ByteWriter(16)
     envelope.uint8(VERB.heartbeat)
     envelope.uint8(0)
-    // The envelope's request id, epoch and timeout, then the Raft term, leader and index.
-    for (let field = 0; field < 6; field++) envelope.uint32(0)
+    // The rest of the envelope, and a payload in which every field is 0.
+    envelope.bytes(Buffer.alloc(12 + 54))
     this.#handlers?.message(2, LANE.control, envelope.take())
   }
 

@@ -10,6 +10,8 @@ export interface Hello {
   readonly hostId: string
   /** The sender's internode address and port. */
   readonly endpoint: string
+  /** The number of the sender's release. The previous release sends it only in heartbeats. */
+  readonly release?: number
   /**
    * The latest runs (starts of the node, see disk-age.ts) on the sender's disk. The last one is the running process.
    */
@@ -20,8 +22,6 @@ export interface Hello {
   readonly hasLeader: boolean
   /** The number of voters of the sender's metadata log. */
   readonly voters: number
-  /** Always 0. Earlier releases require it, and deduct it from the absence that they count. */
-  readonly servedSeconds: number
   /** The sender was started with --on-stale-data keep, so it serves from its disk even if that is stale. */
   readonly isKept: boolean
   /**
@@ -38,7 +38,7 @@ export interface Hello {
  * - "left": the node was removed from the cluster.
  * - "diverged": its metadata log has diverged from the peer's.
  * - "old": its disk is an earlier copy.
- * - "away": an earlier release may have purged tombstones that it missed (stale-at-upgrade.ts).
+ * - "away": its peers may have purged tombstones that it missed (../migrations/stale-at-upgrade.ts).
  */
 export type Staleness = "left" | "diverged" | "old" | "away"
 
@@ -46,8 +46,6 @@ export interface Verdict {
   readonly why: Staleness
   /** The id of the receiver's run that was judged. */
   readonly run: number
-  /** Always false, because a node of an earlier release replaces itself unasked if it is true. */
-  readonly areOthersUp: false
   /** Set if the receiver is a duplicate (duplicate.ts): the address and port at which its host id still answers. */
   readonly holder?: string
 }

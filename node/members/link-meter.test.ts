@@ -28,8 +28,3 @@ test("a lost heartbeat counts once, and reordering or a restart of the peer does
   expect([receive(...next(2).slice(1)), receive(...next(1))]).toEqual([true, false])
   expect(receive(fieldsOf(new LinkMeter(), 0))).toBe(false)
 })
-
-test("earlier releases cannot take a field for the id of a member", () => {
-  const fields = fieldsOf(new LinkMeter(), 1)
-  while (fields.remaining > 0) expect(fields.uint32("suspect")).toBeGreaterThanOrEqual(2 ** 31)
-})

@@ -4,8 +4,8 @@
 //   u32  sent    the sender's monotonic clock in milliseconds
 //   u32  echo    the receiver's last `sent`, plus the time since it arrived; NO_ECHO if none has arrived lately
 //
-// The receiver's clock minus `echo` is the round-trip time. The values wrap at 30 bits. Each has its top bit set, so
-// that releases before 0.8.0 read it as a suspect that is not a member, and ignore it.
+// The receiver's clock minus `echo` is the round-trip time. The values wrap at 30 bits. Each is sent with its top
+// bit set, which the receiver ignores.
 import type { ByteReader, ByteWriter } from "../../data/support/bytes.ts"
 
 const TOP_BIT = 2 ** 31

@@ -53,7 +53,7 @@ test("the first node gets number 1 and its tokens, and is the only voter", () =>
 })
 
 test("members of a cluster founded before cluster ids existed agree on an id", () => {
-  const directory = join(import.meta.dirname, "testdata/directory-without-cluster-id")
+  const directory = join(import.meta.dirname, "../migrations/testdata/directory-without-cluster-id")
   const membership = readMembership(new RealDisk(), directory)
   expect([membership?.self, membership?.state.voters]).toEqual([2, [1]])
   // The cluster id is the host id of the founding node.

@@ -1,16 +1,15 @@
 // A node's durable membership record (the state file `metadata`) and the descriptor with which the node presents
 // itself. find-cluster.ts makes a node a member; join-server.ts admits it.
-import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { RELEASE } from "../../coordinator/cluster/release.ts"
 import { defaultRack } from "../../coordinator/cluster/machines.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
-import { withVectorsKept } from "../../cql/schema/upgraded-tables.ts"
-import { maxOf } from "../../data/support/arrays.ts"
 import type { NodeDescriptor } from "../../data/ring/topology.ts"
 import type { Disk } from "../../runtime/disk.ts"
-import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { LogFile } from "../raft/log-file.ts"
+import { type Proposal, applyCommitted, logStart } from "../metadata/metadata-entry.ts"
+import { type SavedMembership, stateForRaft } from "../migrations/fixed-leader.ts"
+import { readLog } from "../raft/log-file.ts"
 import { releaseVersionOf } from "../settings/reported-versions.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../support/state-file.ts"
@@ -21,63 +20,22 @@ import { membershipJson } from "./membership-json.ts"
 export interface Membership {
   readonly self: number
   readonly state: MetadataState
-  /**
-   * Written only by earlier releases: a state that truncates or drops data and was still being applied. Some of the
-   * data may already be deleted, so startup finishes applying it first.
-   */
-  readonly unfinished?: MetadataState
-}
-
-/** The format of releases before Raft, in which one fixed node (`leader`) ordered the metadata changes. */
-interface OldMembership extends Membership {
-  readonly leader?: number
 }
 
 const STATE_FILE = "metadata"
 
-/** Returns null if the node has not joined a cluster. */
+/** Returns null if the node has not joined a cluster. The directory need not be migrated. */
 export function readMembership(disk: Disk, directory: string): Membership | null {
-  const saved = readStateFile(disk, `${directory}/${STATE_FILE}`) as OldMembership | null
-  if (saved === null) return null
-  const { self, state, unfinished, leader } = saved
-  const upgraded = (one: MetadataState): MetadataState => (leader === undefined ? one : withVoter(one, leader))
-  return { self, state: upgraded(state), ...(unfinished === undefined ? {} : { unfinished: upgraded(unfinished) }) }
+  const saved = readStateFile(disk, `${directory}/${STATE_FILE}`) as SavedMembership | null
+  return saved === null ? null : { self: saved.self, state: stateForRaft(saved) }
 }
 
-/**
- * Like `readMembership`, but also performs an upgrade step at startup. Releases without a metadata log stored sets
- * inside vectors exactly as the client bound them, whereas later releases sort them, so existing tables must be marked
- * to keep the old encoding. If no later release has run here, the former fixed leader adds that mark in one more schema
- * change before the log begins. The other nodes receive it with that node's state.
- */
-export async function openMembership(disk: Disk, directory: string): Promise<Membership | null> {
+/** Like `readMembership`, with the committed entries of the metadata log applied. */
+export function readCommittedMembership(disk: Disk, directory: string): Membership | null {
   const membership = readMembership(disk, directory)
-  if (membership === null || LogFile.exists(disk, directory)) return membership
-  const { leader } = readStateFile(disk, `${directory}/${STATE_FILE}`) as OldMembership
-  const last = membership.unfinished ?? membership.state
-  const schema = leader === membership.self ? withVectorsKept(last.schema) : null
-  if (schema === null) return membership
-  const next = applyChange(last, { kind: "schema", expected: last.schemaEpoch, schema })
-  const marked = { ...membership, ...(membership.unfinished === undefined ? { state: next } : { unfinished: next }) }
-  await writeMembership(disk, directory, marked)
-  return marked
-}
-
-/**
- * Converts a state from before Raft. The fixed leader saved each change before publishing it, so it has them all and
- * becomes the only voter; it adds other voters later. Early clusters have no cluster id in their files and use the
- * leader's host id, which all members know.
- */
-function withVoter(state: MetadataState, leader: number): MetadataState {
-  const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
-  assert(clusterId !== undefined, "the node that started the cluster is a member")
-  return {
-    ...emptyState(state.clusterName),
-    ...state,
-    clusterId,
-    voters: [leader],
-    lastNode: maxOf(state.nodes.map(({ node }) => node)),
-  }
+  if (membership === null) return null
+  const { self, state } = membership
+  return { self, state: applyCommitted(state, readLog<Proposal>(disk, directory, logStart(state)).saved) }
 }
 
 /** Resolves once the membership is durable. */
@@ -107,7 +65,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
     nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config),
     nativePort: config.broadcastNativePort ?? config.nativePort,
     releaseVersion: releaseVersionOf(config),
-    featureLevel: OWN_FEATURE_LEVEL,
+    featureLevel: RELEASE,
     tokens: [],
     epoch: 0,
   }
@@ -153,6 +111,7 @@ export function beginCluster(config: NodeConfig, hostId: string, random: Random)
     state: {
       ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }),
       voters: [self],
+      release: RELEASE,
       gocqlByAddress: true,
       namelessGocqlByAddress: true,
     },

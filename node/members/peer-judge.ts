@@ -7,7 +7,7 @@ import type { MetadataService } from "../metadata/metadata-service.ts"
 import { hasSeen } from "./disk-age.ts"
 import { type Hello, type Staleness, type Verdict, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
-import type { StaleAtUpgrade } from "./stale-at-upgrade.ts"
+import type { StaleAtUpgrade } from "../migrations/stale-at-upgrade.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const REJECTION_REASONS: Readonly<Record<Staleness, string>> = {
@@ -51,7 +51,7 @@ export class PeerJudge {
         `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is rejected: ${REJECTION_REASONS[why]}`,
       )
     }
-    return { why, run, areOthersUp: false }
+    return { why, run }
   }
 
   /** Called when a peer with --on-stale-data keep is admitted, so that its later starts do not need the option. */
@@ -61,8 +61,8 @@ export class PeerJudge {
     if (this.#isOld(hello, node)) ages.forget(node)
   }
 
-  /** Whether the node owns tokens, and an earlier release may have purged tombstones that it missed. */
-  isAway(node: number): boolean {
+  /** Whether the node owns tokens, and its peers may have purged tombstones that it missed. */
+  #isAway(node: number): boolean {
     const { metadata, staleAtUpgrade } = this.#options
     return staleAtUpgrade.has(node) && (metadata.current().nodes.get(node)?.tokens.length ?? 0) > 0
   }
@@ -76,7 +76,7 @@ export class PeerJudge {
     if (member.lost !== undefined) return "left"
     if (hello.isKept) return null
     if (this.#isOld(hello, member.node)) return "old"
-    return this.isAway(member.node) ? "away" : null
+    return this.#isAway(member.node) ? "away" : null
   }
 
   /**

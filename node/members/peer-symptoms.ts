@@ -9,7 +9,7 @@ export const LATE_MS = 500
 /** The flags of a heartbeat that concern health. heartbeats.ts has the others. */
 export const HEALTH_FLAG = {
   cannotStore: 2,
-  /** The payload has the fields of link-meter.ts. Releases before 0.8.0 set neither this flag nor the following. */
+  /** Always set. Without it, the previous release would not read the fields of link-meter.ts. */
   metered: 8,
   slowDisk: 16,
   /** The sender has marked the receiver as down, or has lost heartbeats from it since the last of its own. */
@@ -34,16 +34,16 @@ export class PeerSymptoms {
     return (this.#flags & flag) !== 0
   }
 
-  /** Records a heartbeat. `payload` is positioned at the fields of the meter, if it has them. */
+  /** Records a heartbeat. `payload` is positioned at the fields of the meter. */
   read(flags: number, payload: ByteReader, nowMs: number): void {
     this.#flags = flags
-    if (this.reports(HEALTH_FLAG.metered)) this.#meter.read(payload, nowMs)
+    this.#meter.read(payload, nowMs)
     this.hasNews = true
   }
 
   /** The flags for the next heartbeat to the peer. */
   get flags(): number {
-    return HEALTH_FLAG.metered | (this.#hasUnreportedGap ? HEALTH_FLAG.unheard : 0)
+    return this.#hasUnreportedGap ? HEALTH_FLAG.unheard : 0
   }
 
   write(out: ByteWriter, nowMs: number): void {

@@ -21,16 +21,13 @@ const PROGRESS_LOG_INTERVAL_MS = 30_000
 /** Limits the addresses that are asked, because any unauthenticated connection can add one. */
 const MAX_ADDRESSES = 100
 
-/**
- * Resolves with null if the member that responds is too old to tell. Rejects if `config.replace` names no node, because a guess
- * would create node directories, which later starts count.
- */
+/** Rejects if `config.replace` names no node, because a guess would create node directories, which later starts count. */
 export async function countReplacedNodes(
   config: NodeConfig,
   network: NodeNetwork,
   clock: Clock,
   log: Log,
-): Promise<number | null> {
+): Promise<number> {
   const targets = new Set(config.seeds.filter((seed) => !isOwnAddress(config, seed)))
   network.onDialled(
     (address, port) => void (targets.size < MAX_ADDRESSES && targets.add(formatEndpoint(address, port))),
@@ -42,8 +39,9 @@ export async function countReplacedNodes(
       const answer = await askByAddress(network, target, config.listenPort, question)
       const dialect = typeof answer === "string" ? confirmedDialectIn(answer) : null
       if (dialect !== null) throw new Error(dialectMismatch(dialectNamed(config.dialect).name, target, dialect))
-      if (typeof answer !== "string" && answer[0] === "member") return countIn(answer[7], config.replace ?? "", log)
-      failures.push(typeof answer === "string" ? answer : `${target} is not a member`)
+      if (typeof answer !== "string" && typeof answer[7] === "string")
+        return countIn(answer[7], config.replace ?? "", log)
+      failures.push(typeof answer === "string" ? answer : `${target} did not send the metadata`)
     }
     if (clock.monotonicMs() - loggedMs < PROGRESS_LOG_INTERVAL_MS) continue
     loggedMs = clock.monotonicMs()
@@ -52,13 +50,7 @@ export async function countReplacedNodes(
   }
 }
 
-function countIn(stateText: unknown, replaced: string, log: Log): number | null {
-  if (typeof stateText !== "string") {
-    log.warn(
-      "A member of an older release cannot tell the dead machine's number of nodes. If it differs, give it as --nodes",
-    )
-    return null
-  }
+function countIn(stateText: string, replaced: string, log: Log): number {
   const { nodes } = JSON.parse(stateText) as MetadataState
   const [named] = namedNodes(nodes, replaced)
   if (named === undefined) throw new Error(noSuchNode(replaced))

@@ -8,7 +8,7 @@
 // After a crash at any point, the next start resumes. No data is deleted.
 import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
-import type { Identity } from "../support/identity.ts"
+import { readIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import { companionOf } from "../support/state-companions.ts"
 import { makeDurableDirectory, readStateFile, writeStateFile } from "../support/state-file.ts"
@@ -68,7 +68,7 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig, log: Lo
   const { dataDirectory: directory } = config
   const note = readStateFile(disk, `${directory}/${NOTE}`) as Note | null
   if (note === null) return config
-  if ((readStateFile(disk, `${directory}/identity`) as Identity | null)?.hostId === note.hostId) {
+  if (readIdentity(disk, directory)?.hostId === note.hostId) {
     const aside = asideOf(directory, note)
     await makeDurableDirectory(disk, aside)
     const flatStore = storeDirectoryOf(disk, directory) === directory ? [STORE_CONTENTS, STORE_MARKERS] : []

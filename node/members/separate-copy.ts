@@ -10,7 +10,8 @@ import { type Endpoint, formatEndpoint, parseEndpoint } from "../../runtime/endp
 import { type Proposal, applyCommitted, logStart } from "../metadata/metadata-entry.ts"
 import { LogFile } from "../raft/log-file.ts"
 import { forgetDuplicate } from "./duplicate.ts"
-import { openMembership, writeMembership } from "./membership.ts"
+import { migrateDirectory } from "../migrations/migrate-directory.ts"
+import { readMembership, writeMembership } from "./membership.ts"
 import { endpointOf } from "./peer-judge.ts"
 import { dropOutdatedChecksums } from "../support/state-file.ts"
 
@@ -48,9 +49,10 @@ function takeLock(disk: Disk, directory: string): DiskLock {
 
 async function rewrite(disk: Disk, directory: string, addresses: Map<string, Endpoint>): Promise<SeparatedCopy> {
   await dropOutdatedChecksums(disk, directory)
-  const membership = await openMembership(disk, directory)
+  await migrateDirectory(disk, directory)
+  const membership = readMembership(disk, directory)
   assert(membership !== null, "the file exists")
-  const saved = membership.unfinished ?? membership.state
+  const saved = membership.state
   const log = LogFile.open<Proposal>(disk, directory, logStart(saved))
   try {
     // Uncommitted entries count too, because the new cluster may commit them.
@@ -60,14 +62,10 @@ async function rewrite(disk: Disk, directory: string, addresses: Map<string, End
     const own = byHostId.get(nodes.find(({ node }) => node === membership.self)?.hostId ?? "")
     if (own === undefined) throw new Error(`the node in ${directory} has left its cluster`)
     const clusterId = clusterIdOf(addresses)
-    const { self, state, unfinished } = readdressed(membership, byHostId)
+    const { self, state } = readdressed(membership, byHostId)
     await log.replace((entries) => readdressed(entries, byHostId))
     forgetDuplicate(disk, directory)
-    await writeMembership(disk, directory, {
-      self,
-      state: { ...state, clusterId },
-      ...(unfinished === undefined ? {} : { unfinished: { ...unfinished, clusterId } }),
-    })
+    await writeMembership(disk, directory, { self, state: { ...state, clusterId } })
     return { clusterId, endpoint: textOf(own) }
   } finally {
     log.close()

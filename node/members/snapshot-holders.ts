@@ -1,5 +1,5 @@
 // Asks other nodes whether they have their part of a snapshot, so that a load awaits only those (nodetool import).
-// It serves clusters with a node of release 0.5.0. Others use load-peers.ts.
+// It serves the snapshots that do not record their origin. The others use load-peers.ts.
 import { type CallDeps, Calls } from "../../coordinator/requests/calls.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { NodeId } from "../../runtime/network.ts"

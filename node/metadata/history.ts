@@ -6,7 +6,7 @@
 // its first entry, and the metadata state lists where each timeline began. Two logs have diverged if they assign one
 // epoch to different timelines.
 //
-// Older releases neither draw nor record timelines, and the list is bounded, so it can have gaps. A comparison that
+// A stored log may have entries without a timeline, and the list is bounded, so it can have gaps. A comparison that
 // falls into a gap reports no divergence.
 //
 // A hash chain over the log would not work, because nodes keep only recent entries.

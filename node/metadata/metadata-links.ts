@@ -8,8 +8,6 @@
 //   ["relay", to, ...message]                  to the relay
 //   ["relayed", from, ...message]              from the relay
 //   ["beat?", epoch, term, leader, index]      a relayed heartbeat, which is answered with "beat" and the same fields
-//
-// Releases before 0.8.0 ignore all of these.
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import { type Clock, IDLE_TICK_MS } from "../../runtime/clock.ts"

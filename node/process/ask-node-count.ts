@@ -9,8 +9,8 @@ import { realNetwork } from "./real-network.ts"
 import { resolvePeers } from "./resolve-peers.ts"
 import { endOnSignalsAsInit } from "./stop-signals.ts"
 
-/** Resolves with the number of nodes of the machine that `config.replace` names, or null beside an older release. */
-export async function askNodeCount(given: NodeConfig): Promise<number | null> {
+/** Resolves with the number of nodes of the machine that `config.replace` names. */
+export async function askNodeCount(given: NodeConfig): Promise<number> {
   const log = createLog(given.logLevel, (line) => process.stdout.write(line))
   const restoreSignals = endOnSignalsAsInit()
   const config = await resolvePeers(given, log)

@@ -8,6 +8,7 @@ import type { NodeIpcMessage, StopRequest } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { withAccessAdvice } from "./access-advice.ts"
 import { endOnSignalsAsInit, onStopSignal } from "./stop-signals.ts"
+import { refuseOldCluster } from "./refuse-old-cluster.ts"
 import { resolvePeers } from "./resolve-peers.ts"
 import type { StartConsole } from "../admin/console-host.ts"
 
@@ -32,7 +33,9 @@ export async function runNodeProcess(given: NodeConfig, startConsole: StartConso
   for (const error of given.settingErrors ?? []) log.error(error)
   const restoreSignals = endOnSignalsAsInit()
   try {
-    const node = await ClusterNode.start(await resolvePeers(given, log), log, startConsole)
+    const config = await resolvePeers(given, log)
+    await refuseOldCluster(config, log)
+    const node = await ClusterNode.start(config, log, startConsole)
     stopOnSignals(node)
     serveDamageRequests((fault) => node.damageFile(fault))
     restoreSignals()

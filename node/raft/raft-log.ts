@@ -26,7 +26,7 @@ export interface LogEntry<Data> {
   readonly data: Data | null
   /**
    * On a leader's first entry: a random id, never 0, by which nodes detect that their logs have diverged
-   * (metadata/history.ts). Older releases leave it out.
+   * (metadata/history.ts). A stored entry may lack it.
    */
   readonly timeline?: number
   /**

@@ -38,7 +38,6 @@ function draw(random: Random, hasFaults: boolean): Electorate {
     self: 1,
     voters: [1, ...others.slice(0, random.below(6))],
     members,
-    hasOutdatedMember: isFaulty(),
     goneMs: (node) => goneMs[node - 1] ?? 0,
     isCaughtUp: (node) => isLagging[node - 1] !== true,
   }
@@ -120,13 +119,5 @@ test("a healthy cluster ends with the most tolerant voters, and no other leader 
       if (new Set(electorate.members.map(domain)).size >= 3) expect(found[index], `seed ${seed}`).toBe("1")
     })
     for (const self of voters) expect(chooseVoters({ ...electorate, voters, self }), `seed ${seed}`).toBeNull()
-  }
-})
-
-test("with a member on an older release, the number of voters is the one that this release requires", () => {
-  for (let seed = 0; seed < SEEDS; seed++) {
-    const electorate = { ...draw(new SimulatedRandom(seed), false), hasOutdatedMember: true }
-    const { length } = electorate.members
-    expect(settle(electorate, seed).length, `seed ${seed}`).toBe(length >= 5 ? 5 : length >= 3 ? 3 : 1)
   }
 })

@@ -18,24 +18,25 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 const saved = (): Identity => readStateFile(disk, `${directory}/identity`) as Identity
 
-test("a directory of an earlier format keeps its host id, and earlier releases can no longer open it", async () => {
-  cpSync(join(import.meta.dirname, "../members/testdata/directory-without-cluster-id"), directory, { recursive: true })
+test("a directory of an earlier format keeps its host id, and only the previous release can still open it", async () => {
+  cpSync(join(import.meta.dirname, "../migrations/testdata/directory-without-cluster-id"), directory, {
+    recursive: true,
+  })
   const before = saved()
   const after = await openIdentity(disk, directory, before.clusterName, ports)
   expect(before.formatVersion).toBe(1)
-  // The format version rises because earlier releases would ignore the metadata log and use an outdated schema.
-  expect(after).toMatchObject({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
+  expect(after).toMatchObject({ ...before, formatVersion: 11, incarnation: before.incarnation + 1 })
   expect(saved()).toEqual(after)
 })
 
 test("a directory of a later format, or of another cluster, is refused and stays as it is", async () => {
-  const later = { ...(await openIdentity(disk, directory, "ours", ports)), formatVersion: 12 }
+  const later = { ...(await openIdentity(disk, directory, "ours", ports)), formatVersion: 13 }
   await expect(openIdentity(disk, directory, "theirs", ports)).rejects.toThrow(
     "Saved cluster name ours != configured name theirs",
   )
   await writeStateFile(disk, directory, "identity", later)
   await expect(openIdentity(disk, directory, "ours", ports)).rejects.toThrow(
-    "was written by a newer release (format 12; this one knows 11)",
+    "was written by a newer release (format 13; this one knows 12)",
   )
   expect(saved()).toEqual(later)
 })

@@ -221,9 +221,9 @@ export class StaleDataWatch {
     await this.checkFormerAddress()
     // A leaving node expects its removal, so it asks for the state instead of a verdict. That may be large, so it asks the
     // peers in turn.
-    const { isImminent } = parts.mover.departure
-    if (!isImminent || !(await fetchOwnRemoval(parts, peers[this.#removalFetches++ % peers.length] as string)))
-      await Promise.all(peers.map((peer) => this.ask(peer)))
+    if (parts.mover.departure.isImminent)
+      await fetchOwnRemoval(parts, peers[this.#removalFetches++ % peers.length] as string)
+    else await Promise.all(peers.map((peer) => this.ask(peer)))
     this.#isAsking = false
   }
 }

@@ -6,7 +6,7 @@ import { confirmDialect } from "./review-dialect.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
 import { mayLeaveWithLastCopy } from "../../coordinator/moves/last-copies.ts"
-import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
+import { migratePagingKey } from "../migrations/paging-key.ts"
 import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { isImmediate } from "../../data/views/view-maintenance.ts"
@@ -20,6 +20,7 @@ import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { applyViewSemantics } from "./default-view-semantics.ts"
 import { resultWithin } from "../../runtime/clock.ts"
+import { proposeUpgrade } from "../members/upgrade-entry.ts"
 import { recordLeft } from "../members/left-nodes.ts"
 
 const PEERS_WAIT_MS = 2000
@@ -31,6 +32,7 @@ const LAST_RESPONSES_MS = 10_000
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REJECTION_WAIT_MS = 100
+const UPGRADE_WAIT_MS = 10_000
 const MOVED_WAIT_MS = 3000
 const FIRST_JOIN_ADVICE_MS = 10_000
 const JOIN_ADVICE_INTERVAL_MS = 60_000
@@ -57,9 +59,9 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.staleDataWatch = watch
   const hasMoved = await watch.checkFormerAddress()
   const asking = watch.askAll()
-  // Wait briefly for the peers' verdicts on whether this node's data is stale (stale-data.ts) before sending
-  // heartbeats: peers of older releases do not check this node, and read from it as soon as they see it. Peers that are
-  // up respond immediately. A node with a new dialect waits longer, so that several such nodes do not elect a leader.
+  // Wait briefly for the peers' verdicts on whether this node's data is stale (stale-data.ts), so that a stale node starts
+  // no background work. Peers that are up respond immediately. A node with a new dialect waits longer, so that several
+  // such nodes do not elect a leader.
   // So does a node at a new address, because its peers first try the old one.
   const waitMs = hasMoved ? MOVED_WAIT_MS : parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
   await Promise.race([asking, ports.clock.sleep(waitMs)])
@@ -94,13 +96,9 @@ export async function startNode(parts: NodeParts): Promise<void> {
   await confirmDialect(parts)
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts, watch)
-  if (parts.logins !== null)
-    await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
-  if (parts.logins !== null) {
-    createPagingKeyAfterUpgrade({ ...ports, metadata: parts.metadata }, () => parts.isStopped).catch((error: unknown) =>
-      log.error(`The key for paging states was not created: ${String(error)}`),
-    )
-  }
+  await startLogins(parts)
+  // After the last node of a rolling upgrade is ready, clients expect everything to work.
+  await resultWithin(ports.clock, UPGRADE_WAIT_MS, proposeUpgrade(metadata), undefined)
   await applyViewSemantics(parts)
   await acquireLease(parts)
   await watch.checkAdmitted()
@@ -109,6 +107,15 @@ export async function startNode(parts: NodeParts): Promise<void> {
   watch.serving()
   if (parts.logins === null) log.info(NO_ROLE_CREATED)
   log.info("Startup complete")
+}
+
+async function startLogins(parts: NodeParts): Promise<void> {
+  const { logins, ports, metadata, log } = parts
+  if (logins === null) return
+  await Promise.race([logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
+  migratePagingKey({ ...ports, metadata }, () => parts.isStopped).catch((error: unknown) =>
+    log.error(`The key for paging states was not created: ${String(error)}`),
+  )
 }
 
 /** Opens the client (native protocol) port, and warns about insecure settings. */

@@ -25,7 +25,7 @@ import { DialectAdvice } from "./dialect-advice.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
-import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { RELEASE } from "../../coordinator/cluster/release.ts"
 import type { Repairs } from "../../coordinator/repair/repairs.ts"
 import { Workspaces } from "../../coordinator/views/computed/workspaces.ts"
 import { TotalsCalls } from "../../coordinator/views/totals/totals-calls.ts"
@@ -213,7 +213,7 @@ export function functionContext({ ports: { clock, random }, config, sizes }: Bas
     dialect: dialectNamed(config.dialect),
     hasColumnMasks,
     hasViewExtensions,
-    featureLevel: OWN_FEATURE_LEVEL,
+    featureLevel: RELEASE,
     sizes,
     randomBytes: (count: number) => random.bytes(count),
   }

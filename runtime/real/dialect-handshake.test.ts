@@ -1,7 +1,7 @@
 import msgpack from "msgpack-lite"
 import { expect, test } from "vitest"
 import { confirmedDialectIn } from "../dialect-claim.ts"
-import { type Handshake, encodeHandshake, explainRefusal, readHandshake } from "./network-handshake.ts"
+import { type Handshake, encodeHandshake, readHandshake } from "./network-handshake.ts"
 
 const PLAIN = { clusterName: "c", self: 1, hostId: "h", incarnation: 1, clusterId: "i", address: "::1", port: 1 }
 const SCYLLA: Handshake = { ...PLAIN, dialect: { name: "scylla", isConfirmed: true } }
@@ -13,16 +13,13 @@ function opponent(sender: Handshake, receiver: Handshake): string | null {
 }
 
 test("only nodes of one dialect connect, and only a confirmed member's refusal counts", () => {
-  expect(readHandshake(encodeHandshake(SCYLLA), SCYLLA)).toEqual(PLAIN)
+  expect(readHandshake(encodeHandshake(SCYLLA), SCYLLA)).toMatchObject(PLAIN)
   expect(opponent(SCYLLA, PLAIN)).toBe("cassandra-5")
   expect(opponent(PLAIN, SCYLLA)).toBe("scylla")
   expect(opponent(PLAIN, { ...PLAIN, dialect: { name: "scylla", isConfirmed: false } })).toBeNull()
   expect(opponent(PLAIN, { ...SCYLLA, clusterId: "other" })).toBeNull()
 })
 
-test("an older release sees another cluster name, and counts as cassandra-5", () => {
+test("the cluster name carries the dialect too, as the previous release requires", () => {
   expect(msgpack.decode(encodeHandshake(SCYLLA))[2]).toBe("[--dialect scylla] c")
-  const refusal = 'cluster name "[--dialect scylla] c", ours is '
-  expect(confirmedDialectIn(explainRefusal(`${refusal}"c"`, SCYLLA))).toBe("cassandra-5")
-  expect(confirmedDialectIn(explainRefusal(`${refusal}"d"`, SCYLLA))).toBeNull()
 })

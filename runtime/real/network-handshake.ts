@@ -9,8 +9,7 @@
 // - The incarnation increases with every start of a node.
 // - The cluster id distinguishes clusters with the same name. It is empty for a node that has not joined.
 // - The address and port are where other nodes should connect to the sender.
-// - The CQL dialect is absent if it is the default. Otherwise the cluster name has the prefix "[--dialect NAME] ", so
-//   that releases without dialects refuse the sender too, and show the reason.
+// - The CQL dialect is absent if it is the default. Otherwise the cluster name has the prefix "[--dialect NAME] ".
 //
 // Two nodes are compatible if each one's version is at least the other's oldest version: see "Releases side by side" in
 // docs/internals/formats.md. A side that rejects the handshake closes the connection with code REFUSED and a reason
@@ -21,14 +20,9 @@ import { utf8Prefix } from "../bounded-text.ts"
 import { isEndpoint } from "../endpoint.ts"
 import type { NodeId } from "../network.ts"
 
-/**
- * The current version of the internode protocol. Older versions differ as follows:
- * - Version 1 has no cluster id, address or port, and its mutations do not carry a metadata epoch (schema version).
- * - In version 2, one fixed node orders the metadata, and heartbeats are empty.
- * - Version 3 has no lineage (recently decided updates) in Paxos proposals and no oldest version in the handshake.
- */
-export const TRANSPORT_VERSION = 4
-/** The oldest transport version that this release can talk to. */
+/** The version of the internode protocol. Every release raises it, so that a later one can refuse this one by its handshake. */
+export const TRANSPORT_VERSION = 5
+/** The version of the previous release. Older ones have it too, and only their heartbeats tell them apart. */
 const OLDEST_VERSION = 4
 /** A real handshake is short, so a longer message cannot come from a Belvedere node. */
 export const MAX_HANDSHAKE_SIZE = 4096
@@ -52,6 +46,10 @@ export interface Handshake {
   readonly dialect?: DialectClaim
 }
 
+export interface PeerHandshake extends Handshake {
+  readonly version: number
+}
+
 export function encodeHandshake(
   { clusterName, self, hostId, incarnation, clusterId, address, port, dialect = IMPLIED_CLAIM }: Handshake,
   version = TRANSPORT_VERSION,
@@ -63,7 +61,7 @@ export function encodeHandshake(
 }
 
 /** Decodes and validates the other side's handshake. Returns it, or a string with the reason for rejecting it. */
-export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true): Handshake | string {
+export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true): PeerHandshake | string {
   if (bytes.length > MAX_HANDSHAKE_SIZE) return "not a handshake"
   let fields: unknown
   try {
@@ -83,7 +81,8 @@ export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true):
   const dialect: unknown = fields[DIALECT_FIELD] ?? IMPLIED_CLAIM.name
   if (typeof dialect !== "string" || !sentName.startsWith(namePrefix(dialect))) return "a malformed handshake"
   const clusterName = sentName.slice(namePrefix(dialect).length)
-  if (clusterName !== own.clusterName) return nameRefusal(clusterName, own.clusterName)
+  if (clusterName !== own.clusterName)
+    return `cluster name "${clusterName.slice(0, 40)}", ours is "${own.clusterName.slice(0, 40)}"`
   if (clusterId !== own.clusterId && clusterId !== "" && own.clusterId !== "")
     return `cluster id ${clusterId.slice(0, 36)}, ours is ${own.clusterId}`
   const claim = own.dialect ?? IMPLIED_CLAIM
@@ -91,7 +90,7 @@ export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true):
   const isDialledByMember = isIncoming && own.self === 0 && self !== 0
   if (dialect !== claim.name && !isDialledByMember) return dialectRefusal(dialect, claim)
   if (!isEndpoint(address, port)) return `invalid address ${JSON.stringify(`${address.slice(0, 60)}:${port}`)}`
-  return { clusterName, self, hostId, incarnation, clusterId, address, port }
+  return { clusterName, self, hostId, incarnation, clusterId, address, port, version }
 }
 
 /** Truncates the reason for a rejection so that it fits into a close frame. */
@@ -99,19 +98,13 @@ export function closeReason(refusal: string): string {
   return utf8Prefix(refusal, MAX_CLOSE_REASON_BYTES)
 }
 
-/** Rewords the refusal of a release without dialects, which takes this node's dialect for part of the cluster name. */
-export function explainRefusal(reason: string, { clusterName, dialect = IMPLIED_CLAIM }: Handshake): string {
-  const prefix = namePrefix(dialect.name)
-  const isAboutDialect = prefix !== "" && reason === closeReason(nameRefusal(prefix + clusterName, clusterName))
-  return isAboutDialect ? dialectRefusal(dialect.name, IMPLIED_CLAIM) : reason
+/** Whether a connection failed because the other side is too old to talk to this release. */
+export function isRefusedAsNewer(failure: string): boolean {
+  return Number(/transport version \d+, ours is (\d+)$/.exec(failure)?.[1]) < OLDEST_VERSION
 }
 
 function namePrefix(dialect: string): string {
   return dialect === IMPLIED_CLAIM.name ? "" : `[--dialect ${dialect}] `
-}
-
-function nameRefusal(theirs: string, own: string): string {
-  return `cluster name "${theirs.slice(0, 40)}", ours is "${own.slice(0, 40)}"`
 }
 
 function isCount(value: unknown): value is number {

@@ -10,8 +10,8 @@ import {
   proofOf,
 } from "./cluster-secret.ts"
 import { MAX_FRAME_SIZE } from "./network-frame.ts"
-import { closeReason, encodeHandshake, explainRefusal, readHandshake, REFUSED } from "./network-handshake.ts"
-import type { Handshake } from "./network-handshake.ts"
+import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
+import type { Handshake, PeerHandshake } from "./network-handshake.ts"
 import { formatEndpoint } from "../endpoint.ts"
 
 /** The timeout for connecting, including the response to the handshake. */
@@ -19,7 +19,7 @@ const DIAL_TIMEOUT_MS = 2000
 
 export interface DialHandlers {
   /** Called when the other side's handshake has been accepted. `message` is called only after this. */
-  open(peer: Handshake): void
+  open(peer: PeerHandshake): void
   message(bytes: Buffer): void
   pong(): void
   /** Called exactly once, as the last callback. `reason` is null after a normal close. */
@@ -86,7 +86,7 @@ export function dial(
   })
   socket.on("close", (code, reason) => {
     clearTimeout(timeout)
-    if (code === REFUSED) failure ??= `rejected by the other side: ${explainRefusal(reason.toString(), ownHandshake)}`
+    if (code === REFUSED) failure ??= `rejected by the other side: ${reason.toString()}`
     handlers.close(failure)
   })
   return socket

@@ -33,7 +33,7 @@ import type { TlsFiles } from "./tls-files.ts"
 import { type IncomingStats, IncomingLink } from "./incoming-link.ts"
 import { type FaultsByAddress, LinkFaults } from "./link-faults.ts"
 import { FrameError, frameOf, MAX_FRAME_SIZE, readFrame } from "./network-frame.ts"
-import type { Handshake } from "./network-handshake.ts"
+import type { Handshake, PeerHandshake } from "./network-handshake.ts"
 import { type OutgoingStats, OutgoingLink } from "./outgoing-link.ts"
 import { dial } from "./ws-dial.ts"
 import { formatEndpoint } from "../endpoint.ts"
@@ -214,14 +214,21 @@ export class WsNetwork implements NodeNetwork {
     return this.#peerAddresses.claim(peer)
   }
 
-  identify(address: string, port: number): Promise<Handshake | null> {
-    if (this.#faults.isCut(address, port)) return Promise.resolve(null)
+  async identify(address: string, port: number): Promise<Handshake | null> {
+    const answer = await this.shakeHands(address, port)
+    return typeof answer === "string" ? null : answer
+  }
+
+  /** Resolves with the handshake of the process at the address, or with the reason why there is none. */
+  shakeHands(address: string, port: number): Promise<PeerHandshake | string> {
+    if (this.#faults.isCut(address, port)) return Promise.resolve("the link is cut")
     return new Promise((resolve) => {
-      const open = (other: Handshake): void => {
+      const open = (other: PeerHandshake): void => {
         resolve(other)
         socket.terminate()
       }
-      const handlers = { open, message: () => {}, pong: () => {}, close: () => resolve(null) }
+      const close = (reason: string | null): void => resolve(reason ?? "connection closed")
+      const handlers = { open, message: () => {}, pong: () => {}, close }
       const socket = dial(address, port, this.#handshake(0), handlers, this.#security)
     })
   }

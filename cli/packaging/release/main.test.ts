@@ -57,7 +57,7 @@ test.each([
 
 test.each([
   ["control-api/pytest/pyproject.toml", `\nversion = "${VERSION}"\n`],
-  ["docs/operations/upgrades.md", `\n| ${VERSION} |`],
+  ["docs/operations/older-releases.md", `\n| ${VERSION} |`],
   ["docs/guides/installation.md", `belvedere-${VERSION}.tgz`],
 ])("%s has the version of package.json", (file, expected) => {
   expect(readFileSync(join(ROOT, file), "utf8")).toContain(expected)

@@ -3,14 +3,13 @@
 import { isCassandraView } from "../../../cql/views/plan/cassandra-views.ts"
 import type { TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
 import { hasCurrentPlan } from "../../../data/views/view-semantics.ts"
+import { RELEASE_NAMES } from "../../cluster/release.ts"
 
-/** The first release with each feature level that a stamp can have. */
-export const STAMP_RELEASES: Readonly<Record<number, string>> = { 10: "0.6.0", 11: "0.7.0", 12: "0.8.0" }
 const UNSTAMPED_RELEASE = "0.5.0 or earlier"
 
 /** Returns null for a query that Cassandra accepts, which no release stamps. `base` is the view's base table. */
 export function releaseOf(table: TableDescriptor, base: TableDescriptor): string | null {
-  if (hasCurrentPlan(table)) return STAMP_RELEASES[table.featureLevel as number] ?? null
+  if (hasCurrentPlan(table)) return RELEASE_NAMES[table.featureLevel as number] ?? null
   // ALTER adds these options without compiling the view again, so they say nothing about its age.
   const { maintenance: _, ...view } = table.view as ViewDescriptor
   return isCassandraView({ ...table, view }, base) ? null : UNSTAMPED_RELEASE

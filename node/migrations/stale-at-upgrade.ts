@@ -1,6 +1,6 @@
-// The peers that were already stale when this node was upgraded to FEATURE_LEVEL.purgeProof.
+// The peers that were already stale when this node left a release before 0.4.0.
 //
-// Earlier releases counted each peer's absence in the file `absences`, and purged tombstones without a peer that had
+// Those releases counted each peer's absence in the file `absences`, and purged tombstones without a peer that had
 // exceeded their limit. Such a peer may hold deleted rows, so it is rejected until an operator keeps, replaces or
 // removes it. This release adds nothing to the counts, because it purges nothing that an absent replica lacks.
 import { kindOfError } from "../../runtime/bugs.ts"

@@ -1,0 +1,62 @@
+// Makes a simulated cluster behave as it does during a rolling upgrade.
+import { type MockInstance, onTestFinished, vi } from "vitest"
+import { PREVIOUS_RELEASE } from "../../coordinator/cluster/release.ts"
+import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
+import { RELEASE_OFFSET } from "../../node/members/heartbeats.ts"
+import { readMembership, writeMembership } from "../../node/members/membership.ts"
+import { ROLLING_FORMAT, readIdentity } from "../../node/support/identity.ts"
+import { writeStateFile } from "../../node/support/state-file.ts"
+import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+
+/**
+ * Restarts a cluster that has been upgraded from the start, as one whose nodes all run the previous release. Returns the
+ * release that each node names from then on. A node without an entry runs this release.
+ */
+export async function downgradeAll(cluster: SimulatedCluster): Promise<Map<number, number>> {
+  const nodes = cluster.running.map(({ node }) => node)
+  const releases = pretendReleases()
+  for (const node of nodes) {
+    releases.set(node, PREVIOUS_RELEASE)
+    cluster.kill(node)
+  }
+  for (const node of nodes) {
+    const [disk, directory] = [cluster.simulation.disk(node), `node${node}`]
+    const { self, state } = readMembership(disk, directory)!
+    const { release: _, ...closed } = state
+    await cluster.wait(writeMembership(disk, directory, { self, state: closed }))
+    const identity = { ...readIdentity(disk, directory), formatVersion: ROLLING_FORMAT }
+    await cluster.wait(writeStateFile(disk, directory, "identity", identity))
+  }
+  cluster.forgetMetadata()
+  await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
+  await cluster.simulation.run(() => cluster.isStable)
+  return releases
+}
+
+/** Makes node 1 compile views without a stamp, as the releases up to 0.5.0 did. */
+export function omitStamps(cluster: SimulatedCluster): MockInstance {
+  return vi.spyOn(cluster.node(1).parts.functions, "featureLevel", "get").mockReturnValue(undefined)
+}
+
+/**
+ * A node in the returned map names that release in its heartbeats, and none in its hellos. It sees its peers in the same way,
+ * as nodes of the previous release, so it never opens the gate.
+ */
+function pretendReleases(): Map<number, number> {
+  const releases = new Map<number, number>()
+  const { send } = SimulatedNetwork.prototype
+  const spy = vi.spyOn(SimulatedNetwork.prototype, "send").mockImplementation(function (to, lane, bytes) {
+    const release = releases.get(this.machine) ?? (releases.has(to) ? PREVIOUS_RELEASE : null)
+    return send.call(this, to, lane, release === null ? bytes : asSentBy(release, Buffer.from(bytes)))
+  })
+  onTestFinished(() => spy.mockRestore())
+  return releases
+}
+
+function asSentBy(release: number, message: Buffer): Buffer {
+  if (message[0] === VERB.heartbeat) message[ENVELOPE_SIZE + RELEASE_OFFSET] = release
+  if (message[0] !== VERB.hello) return message
+  const { release: _, ...hello } = JSON.parse(message.toString("utf8", ENVELOPE_SIZE))
+  return Buffer.concat([message.subarray(0, ENVELOPE_SIZE), Buffer.from(JSON.stringify(hello))])
+}
