@@ -6,13 +6,7 @@ import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-sett
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
 import { translateJvmOptions } from "./options/jvm-options.ts"
-import {
-  type ConfigFileOptions,
-  listIgnoredSettings,
-  settingErrors,
-  settingWarnings,
-  withConfig,
-} from "./options/config-file.ts"
+import { type ConfigFileOptions, listIgnoredSettings, settingWarnings, withConfig } from "./options/config-file.ts"
 import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import type { LocalImport } from "./local/start-options.ts"
@@ -393,7 +387,6 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     joinRing: options.joinRing,
     gocqlByAddress: options.gocqlByAddress,
     settingWarnings: settingWarnings(options),
-    settingErrors: settingErrors(options),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
     timeouts: {
       readMs: options.readTimeout,

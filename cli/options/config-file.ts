@@ -1,12 +1,10 @@
 // The option --config of `belvedere node`, and the warnings about settings that the node does not follow.
-import { existsSync } from "node:fs"
 import { type Command, Option } from "commander"
 import { type DialectName, dialectNamed } from "../../data/schema/dialect.ts"
 import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
 import { type StorageOptions, storageWarnings } from "../../node/settings/storage-settings.ts"
 import { variableWarnings } from "./security-variables.ts"
-import { isMemberDirectory } from "../../node/support/member-directory.ts"
 
 export interface ConfigFileOptions {
   readonly config?: string
@@ -15,7 +13,6 @@ export interface ConfigFileOptions {
   readonly listIgnoredSettings?: boolean
   readonly ignoredSettings?: string
   readonly configWarning?: readonly string[]
-  readonly configError?: readonly string[]
 }
 
 /** The warning names up to this many ignored settings, and only counts more. */
@@ -30,12 +27,10 @@ export function addConfigFileOptions(command: Command): void {
     .addOption(
       new Option("--ignored-settings <names>", "the settings of --config that have no effect, for the log").hideHelp(),
     )
-  for (const [flags, description] of [
-    ["--config-warning <text>", "a warning about --config, for the log"],
-    ["--config-error <text>", "a fault in --config that stops a new node"],
-  ] as const)
-    command.addOption(
-      new Option(flags, description).argParser((text, before: string[] = []) => [...before, text]).hideHelp(),
+    .addOption(
+      new Option("--config-warning <text>", "a warning about --config, for the log")
+        .argParser((text, before: string[] = []) => [...before, text])
+        .hideHelp(),
     )
 }
 
@@ -51,7 +46,7 @@ export async function withConfig(argv: readonly string[]): Promise<string[]> {
   if (path === undefined) return [...argv]
   try {
     const { readCassandraYaml } = await import("../../node/settings/cassandra-yaml.ts")
-    const { args: settings, ignored, warnings, blocking } = readCassandraYaml(path, args)
+    const { args: settings, ignored, warnings } = readCassandraYaml(path, args)
     return [
       runtime,
       script,
@@ -59,7 +54,6 @@ export async function withConfig(argv: readonly string[]): Promise<string[]> {
       ...settings,
       ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
       ...warnings.flatMap((warning) => ["--config-warning", warning]),
-      ...blocking.flatMap((fault) => ["--config-error", fault]),
       ...args,
     ]
   } catch (error) {
@@ -82,22 +76,11 @@ export function settingWarnings(options: ConfigFileOptions & SecurityOptions & S
   ]
 }
 
-/** Returns the errors to log at startup. Throws them instead if the node is new (node/settings/yaml-faults.ts). */
-export function settingErrors({ configError, data }: ConfigFileOptions & { readonly data: string }): string[] {
-  const faults = [...new Set(configError)]
-  // A node that is replacing its stale data has only the file `superseded`.
-  const hasData = (): boolean => [data, `${data}/node1`].some(isMemberDirectory) || existsSync(`${data}/superseded`)
-  if (faults.length > 0 && !hasData()) throw new Error(faults.join("\n"))
-  return faults.map((fault) => `${fault}. This node starts anyway because it has data; a new node would not`)
-}
-
 /** Implements --list-ignored-settings: one name per line on standard output, and the warnings on standard error. */
 export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions & StorageOptions): void {
   if (options.config === undefined) throw new Error("--list-ignored-settings requires --config")
   for (const name of options.ignoredSettings?.split(", ") ?? []) process.stdout.write(`${name}\n`)
   for (const warning of individualWarnings(options)) process.stderr.write(`warning: ${warning}\n`)
-  for (const fault of options.configError ?? []) process.stderr.write(`error: ${fault}\n`)
-  if (options.configError !== undefined) process.exitCode = 1
 }
 
 function individualWarnings(options: ConfigFileOptions & SecurityOptions & StorageOptions): string[] {

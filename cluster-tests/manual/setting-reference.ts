@@ -100,7 +100,7 @@ function settingsOf(options: readonly Option[]): Setting[] {
 
 function argumentsOf(setting: string, convert: Convert, value: unknown): readonly string[] {
   try {
-    return convert(value, { setting, file: {}, warn() {}, block() {}, ignore() {} })
+    return convert(value, { setting, file: {}, warn() {}, ignore() {} })
   } catch {
     return []
   }

@@ -85,7 +85,7 @@ test("a node keeps its data centre when the snitch changes, also for ACCESS TO D
   expect(log).toContain("This node stays in data centre dc1, rack rack1, although its settings give datacenter1")
 })
 
-test("a missing protection stops a new node, but a node with data logs an error and starts", async () => {
+test("a missing protection stops a node, whether it is new or has data", async () => {
   const unmet = "transparent_data_encryption_options: {enabled: true}\nauthenticater: PasswordAuthenticator\n"
   const conf = confWith(unmet)
   await expect(runNode(conf, async () => undefined)).rejects.toThrow(/at rest is not supported[^]*did you mean/)
@@ -95,11 +95,7 @@ test("a missing protection stops a new node, but a node with data logs an error 
     expect((await promisify(execFile)(process.execPath, args)).stdout).toContain("Hinted handoff is not running")
   })
   writeFileSync(join(conf, "cassandra.yaml"), unmet)
-  const log = await runNode(conf, async () => undefined)
-  expect(log.match(/^ERROR.*/gm)).toEqual([
-    expect.stringContaining("encryption at rest is not supported"),
-    expect.stringContaining("did you mean authenticator?"),
-  ])
+  await expect(runNode(conf, async () => undefined)).rejects.toThrow(/at rest is not supported[^]*did you mean/)
 })
 
 test("a node starts with the cluster name that an earlier release read as a number", async () => {
@@ -130,11 +126,10 @@ test("the timeouts that nodetool can set, and max_mutation_size, take effect", a
   })
 })
 
-test("max_mutation_size is cut to half a segment, and a malformed timeout does not stop the node", async () => {
-  const conf = confWith("max_mutation_size: 4MiB\ncommitlog_segment_size: 2MiB\ncas_contention_timeout: soon")
+test("max_mutation_size is cut to half a segment", async () => {
+  const conf = confWith("max_mutation_size: 4MiB\ncommitlog_segment_size: 2MiB")
   const log = await runNode(conf, async () => undefined)
   expect(log).toContain("max_mutation_size: using 1024KiB")
-  expect(log).toMatch(/cas_contention_timeout.*is not a number with a unit/)
 })
 
 const SIZES = `commitlog_segment_size commitlog_total_space memtable_heap_space file_cache_size vector_cache_size

@@ -30,7 +30,6 @@ export async function runNodeProcess(given: NodeConfig, startConsole: StartConso
   // The parent may exit before this node does. A failed write to its pipe must not end the node.
   process.stdout.on("error", () => undefined)
   for (const warning of given.settingWarnings ?? []) log.warn(warning)
-  for (const error of given.settingErrors ?? []) log.error(error)
   const restoreSignals = endOnSignalsAsInit()
   try {
     const config = await resolvePeers(given, log)

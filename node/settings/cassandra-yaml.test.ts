@@ -66,7 +66,6 @@ auto_snapshot: false
     ],
     ignored: [],
     warnings: [],
-    blocking: [],
   })
 })
 
@@ -106,7 +105,6 @@ native_transport_max_requests_per_second: 10
     ],
     ignored: [],
     warnings: [],
-    blocking: [],
   })
 })
 
@@ -117,7 +115,6 @@ test("setting names from before Cassandra 4.1 include their unit", () => {
     args: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"],
     ignored: [],
     warnings: [],
-    blocking: [],
   })
 })
 
@@ -129,10 +126,9 @@ test("settings that match the built-in behaviour pass silently; ignored ones are
   ).toEqual({
     args: [],
     ignored: ["materialized_views_enabled", "frobnicate"],
-    blocking: [],
     warnings: [expect.stringContaining("ignoring unknown settings: frobnicate")],
   })
-  expect(read("")).toEqual({ args: [], ignored: [], warnings: [], blocking: [] })
+  expect(read("")).toEqual({ args: [], ignored: [], warnings: [] })
 })
 
 test.each([
@@ -153,12 +149,10 @@ test.each([
   ["seed_provider: []", "seed_provider has no seeds"],
   ["- a list", "expected names and values"],
   ["a: [", "Flow sequence"],
-])("%s", (text, message) => {
-  expect(() => read(text)).toThrow(message)
-  expect(() => read(text)).toThrow("cassandra.yaml: ")
-})
-
-test.each([
+  ["role_manager: com.example.LdapRoleManager", "com.example.LdapRoleManager is not supported"],
+  ["stream_throughput_outbound: 200", "is not a number with a unit"],
+  ["table_count_warn_threshold: many", "many is not a number"],
+  ["cas_contention_timeout: soon", "is not a number with a unit"],
   ["listen_interface: missing0", 'Configured listen_interface "missing0" could not be found'],
   ["audit_logging_options:\n\u00a0\u00a0enabled: true", "such as a no-break space"],
   ["audit_logging_options:\nenabled: true", "enabled belongs to a section and must be indented"],
@@ -179,9 +173,15 @@ test.each([
   ["audit_logging_options: {enabled: y}", "must be true or false"],
   ["enable_user_defined_functions: 0", "must be true or false"],
   ["endpoint_snitch: {}", "must name a class"],
-])("%j, which earlier releases ignored, stops only a new node", (text, message) => {
-  const { args, blocking } = read(`${text}\nnum_tokens: 4`)
-  expect([args, blocking]).toEqual([["--tokens", "4"], [expect.stringContaining(message)]])
+])("%j stops the node", (text, message) => {
+  expect(() => read(text)).toThrow(message)
+  expect(() => read(text)).toThrow("cassandra.yaml: ")
+})
+
+test("every fault has a line in the error", () => {
+  expect(() => read("num_tokens: many\nauto_snapshot: perhaps")).toThrow(
+    /num_tokens.*\n.*cassandra.yaml: auto_snapshot/,
+  )
 })
 
 test.each([
@@ -229,7 +229,7 @@ test.each([
   ["compaction_tombstone_warning_threshold: 9", "--guardrail partition_tombstones_warn_threshold=9"],
 ])("%j gives %j", (text, args) => {
   expect(argsOf(text)).toBe(args)
-  expect(read(text)).toMatchObject({ ignored: [], warnings: [], blocking: [] })
+  expect(read(text)).toMatchObject({ ignored: [], warnings: [] })
 })
 
 test.each([
@@ -269,16 +269,13 @@ test.each([
   ["native_transport_port_ssl: 9142", "", "ignoring native_transport_port_ssl"],
   ["enable_scripted_user_defined_functions: false", "", "only user_defined_functions_enabled: false disables"],
   ["rpc_address: ::1\nrpc_interface: lo", "--native-address ::1", "Set rpc_address OR rpc_interface, not both"],
-  ["role_manager: com.example.LdapRoleManager", "", "com.example.LdapRoleManager is not supported"],
-  ["stream_throughput_outbound: 200", "", "is not a number with a unit"],
-  ["table_count_warn_threshold: many", "", "many is not a number"],
   ["\u00a0num_tokens: 4", "", "ignoring unknown settings"],
   ["client_encryption_options: {enabled: false, require_client_auth: required}", "", "ignoring require_client_auth"],
   ["partition_denylist_enabled: true", "", "no partition is denied"],
   ["crypto_provider: [{class_name: com.example.Fips}]", "", "ignoring crypto_provider"],
 ])("%j gives %j and a warning", (text, args, warning) => {
   expect(argsOf(text)).toBe(args)
-  expect(read(text)).toMatchObject({ warnings: [expect.stringContaining(warning)], blocking: [] })
+  expect(read(text)).toMatchObject({ warnings: [expect.stringContaining(warning)] })
 })
 
 test.each([
@@ -314,14 +311,11 @@ test.each([
     args: ["--cluster-name", "Café", "--audit-log", "DDL"],
     ignored: [],
     warnings: [],
-    blocking: [],
   })
 })
 
 test("a value in Latin-1 is refused by name", () => {
-  expect(read(Buffer.from(CLEAN, "latin1")).blocking).toEqual([
-    expect.stringContaining("cluster_name is not valid UTF-8"),
-  ])
+  expect(() => read(Buffer.from(CLEAN, "latin1"))).toThrow("cluster_name is not valid UTF-8")
 })
 
 const PLACES = {
@@ -370,17 +364,16 @@ test.each([
   "role_name_policy: {generator_class_name: Other}",
   "pasword_policy: {length_warn: 12}",
   "sai_options: {password_policy: {length_warn: 12}}",
-])("%s stops a new node only in a dialect that has the policies", (line) => {
+])("%s stops a node only in a dialect that has the policies", (line) => {
   const inCassandra6 = `${line}\ndialect: cassandra-6`
-  expect(read(line)).toMatchObject({ args: [], blocking: [], ignored: [line.replace(/:.*/, "")] })
-  expect(read(inCassandra6, {}, ["--dialect=scylla"]).blocking).toEqual([])
-  expect(read(inCassandra6).blocking).toHaveLength(1)
-  expect(read(line, {}, ["--dialect", "cassandra-6"]).blocking).toHaveLength(1)
+  expect(read(line)).toMatchObject({ args: [], ignored: [line.replace(/:.*/, "")] })
+  expect(() => read(inCassandra6, {}, ["--dialect=scylla"])).not.toThrow()
+  expect(() => read(inCassandra6)).toThrow("cassandra.yaml: ")
+  expect(() => read(line, {}, ["--dialect", "cassandra-6"])).toThrow("cassandra.yaml: ")
 })
 
 test("a policy without values is off", () => {
   expect(read("dialect: cassandra-6\npassword_policy: {}\nrole_name_policy:\n  generator_class_name:")).toMatchObject({
     args: ["--dialect", "cassandra-6"],
-    blocking: [],
   })
 })

@@ -2,8 +2,7 @@
 // arguments. They are placed before the user's own arguments, which therefore override them.
 //
 // Users mount complete files written for Cassandra or ScyllaDB into containers, so a setting without effect does not
-// prevent the node from starting. An invalid value may, and so may a protection that the node cannot provide
-// (yaml-faults.ts).
+// prevent the node from starting. An invalid value does, and so does a protection that the node cannot provide.
 import { dirname, resolve, sep } from "node:path"
 import { pushAll } from "../../data/support/arrays.ts"
 import { DIALECTS } from "../../data/schema/dialect.ts"
@@ -12,7 +11,6 @@ import { parseYaml } from "./parse-yaml.ts"
 import { assertDecoded, readSettingsFile } from "./settings-file.ts"
 import { snitchArgs, snitchOfProvider } from "./snitch.ts"
 import type { Convert } from "./yaml-converters.ts"
-import { severityOf } from "./yaml-faults.ts"
 import { KNOWN_NAMES } from "./yaml-known-names.ts"
 import { toCurrentSetting } from "./yaml-old-names.ts"
 import { POLICY_SETTINGS, SECURITY_SETTINGS } from "./yaml-security.ts"
@@ -25,8 +23,6 @@ export interface YamlArgs {
   readonly ignored: readonly string[]
   /** Messages that each get a line in the log. */
   readonly warnings: readonly string[]
-  /** The faults that stop a new node. A node that has data logs them as errors. */
-  readonly blocking: readonly string[]
 }
 
 interface Setting {
@@ -36,7 +32,8 @@ interface Setting {
 
 interface Report {
   readonly warn: (message: string) => void
-  readonly block: (message: string) => void
+  /** Runs a step that reads one setting. If it throws, records the fault and returns null. */
+  readonly attempt: <T>(step: () => T) => T | null
 }
 
 type Converters = Readonly<Record<string, Convert>>
@@ -47,74 +44,55 @@ const NESTED_SWITCHES = ["enabled", "internode_encryption", "require_client_auth
 
 /**
  * Reads a cassandra.yaml as command-line arguments. `commandLine` has the user's own arguments. Throws an Error that
- * names the file and the invalid setting.
+ * has a line for each fault, which names the file and the setting.
  */
 export function readCassandraYaml(path: string, commandLine: readonly string[] = []): YamlArgs {
   const args: string[] = []
   const ignored: string[] = []
   const unknown: string[] = []
   const warnings: string[] = []
-  const blocking: string[] = []
-  const report: Report = {
-    warn: (message) => void warnings.push(`${path}: ${message}`),
-    block: (message) => void blocking.push(`${path}: ${message}`),
-  }
-  const { warn, block } = report
-  try {
-    const settings = byCurrentName(readTopLevel(path, warn), report)
-    const file = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
-    const security = securitySettingsOf(lastValue(commandLine, "--dialect") ?? file["dialect"])
-    for (const [name, { nameInFile: setting, value }] of settings) {
-      const convert = ownValue(security, name) ?? ownValue(SETTINGS, name)
-      const ignore = (): void => void ignored.push(setting)
-      const context = { setting, file, warn, block, ignore }
-      if (convert !== undefined) orBlock(() => assertDecoded(setting, value), block)
-      if (convert !== undefined) pushAll(args, attempt(setting, value, report, () => convert(value, context)) ?? [])
-      else if (KNOWN_NAMES.has(name)) ignore()
-      else unknown.push(name)
-      if (!unknown.includes(name)) orBlock(() => refuseIndentedSecurity(setting, value, security), block)
+  const faults: string[] = []
+  const warn = (message: string): void => void warnings.push(`${path}: ${message}`)
+  const attempt: Report["attempt"] = (step) => {
+    try {
+      return step()
+    } catch (error) {
+      faults.push(`${path}: ${(error as Error).message}`)
+      return null
     }
-    warnIfDataIsElsewhere(file["data_file_directories"], lastValue(commandLine, "--data"), warn)
-    for (const name of unknown) orBlock(() => refuseIfMeantForSecurity(name, security), block)
-    if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
-    orBlock(() => {
-      const snitchClass =
-        lastValue(commandLine, "--endpoint-snitch") ?? file["endpoint_snitch"] ?? snitchOfProvider(file)
-      const snitch = snitchClass === undefined ? null : classOf(snitchClass, "endpoint_snitch").name
-      const address = broadcastAddressOf([...args, ...commandLine])
-      pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
-    }, block)
-  } catch (error) {
-    throw new Error(`${path}: ${(error as Error).message}`)
   }
-  return { args, ignored: [...ignored, ...unknown], warnings, blocking }
+  const given = attempt(() => readTopLevel(path, warn))
+  if (given === null) throw new Error(faults.join("\n"))
+  const settings = byCurrentName(given, { warn, attempt })
+  const file = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
+  const security = securitySettingsOf(lastValue(commandLine, "--dialect") ?? file["dialect"])
+  for (const [name, { nameInFile: setting, value }] of settings) {
+    const convert = ownValue(security, name) ?? ownValue(SETTINGS, name)
+    const ignore = (): void => void ignored.push(setting)
+    if (convert !== undefined) {
+      attempt(() => assertDecoded(setting, value))
+      attempt(() => pushAll(args, convert(value, { setting, file, warn, ignore })))
+    } else if (KNOWN_NAMES.has(name)) ignore()
+    else unknown.push(name)
+    if (!unknown.includes(name)) attempt(() => refuseIndentedSecurity(setting, value, security))
+  }
+  warnIfDataIsElsewhere(file["data_file_directories"], lastValue(commandLine, "--data"), warn)
+  for (const name of unknown) attempt(() => refuseIfMeantForSecurity(name, security))
+  if (unknown.length > 0) warn(`ignoring unknown settings: ${unknown.join(", ")}`)
+  attempt(() => {
+    const snitchClass = lastValue(commandLine, "--endpoint-snitch") ?? file["endpoint_snitch"] ?? snitchOfProvider(file)
+    const snitch = snitchClass === undefined ? null : classOf(snitchClass, "endpoint_snitch").name
+    const address = broadcastAddressOf([...args, ...commandLine])
+    pushAll(args, snitchArgs({ snitch, directory: dirname(path), address, warn }))
+  })
+  if (faults.length > 0) throw new Error(faults.join("\n"))
+  return { args, ignored: [...ignored, ...unknown], warnings }
 }
 
 /** An invalid dialect is reported when its setting or option is parsed. */
 function securitySettingsOf(dialect: unknown): Converters {
   const hasPolicies = ownValue(DIALECTS, String(dialect).trim().toLowerCase())?.hasGeneratedCredentials === true
   return hasPolicies ? { ...SECURITY_SETTINGS, ...POLICY_SETTINGS } : SECURITY_SETTINGS
-}
-
-/** Runs a step that reads one setting. If it fails and the fault is not fatal, reports it and returns null. */
-function attempt<T>(nameInFile: string, value: unknown, { warn, block }: Report, step: () => T): T | null {
-  try {
-    return step()
-  } catch (error) {
-    const severity = severityOf(nameInFile, value)
-    if (severity === "fatal") throw error
-    if (severity === "blocking") block((error as Error).message)
-    else warn(`${(error as Error).message}; ignoring the setting`)
-    return null
-  }
-}
-
-function orBlock(step: () => void, block: Report["block"]): void {
-  try {
-    step()
-  } catch (error) {
-    block((error as Error).message)
-  }
 }
 
 /** Returns the settings of the file. As in Cassandra, `section.key: value` sets one key of a section. */
@@ -145,7 +123,7 @@ function byCurrentName(given: ReadonlyMap<string, unknown>, report: Report): Map
   const settings = new Map<string, Setting>()
   for (const [nameInFile, valueInFile] of given) {
     if (valueInFile === null || valueInFile === "") continue
-    const current = attempt(nameInFile, valueInFile, report, () => toCurrentSetting(nameInFile, valueInFile, isRead))
+    const current = report.attempt(() => toCurrentSetting(nameInFile, valueInFile, isRead))
     if (current === null || current[1] === null) continue
     const [name, value] = current
     const earlier = settings.get(name)

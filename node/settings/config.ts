@@ -85,8 +85,6 @@ export interface NodeConfig {
   readonly activityLogSize?: number
   /** The warnings to log at startup about settings that the node does not follow. */
   readonly settingWarnings?: readonly string[]
-  /** The errors to log at startup about settings with which a new node would not start. */
-  readonly settingErrors?: readonly string[]
   /**
    * Enables fault injection and the cluster page on the admin port. Unless an admin token is set, it also opens that
    * port to remote callers.

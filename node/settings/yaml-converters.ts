@@ -12,8 +12,6 @@ export interface Context {
   readonly file: Section
   /** Logs a line of its own at startup. */
   readonly warn: (message: string) => void
-  /** Stops a new node from starting. A node that has data logs the message as an error. */
-  readonly block: (message: string) => void
   /** Counts the setting among those that have no effect. */
   readonly ignore: () => void
 }

@@ -1,6 +1,5 @@
 // The security settings of cassandra.yaml. None is ignored silently. If the node would be less protected than the file
-// says, a new node refuses to start (yaml-faults.ts). If it only works differently, or is stricter, the setting gets a
-// warning of its own.
+// says, it refuses to start. If it only works differently, or is stricter, the setting gets a warning of its own.
 import { AUDIT_LISTS, chosenCategories } from "./audit-filter.ts"
 import { encryptionSettings, encryptionWarnings, isEncrypted } from "./encryption-settings.ts"
 import { type Context, type Convert, count, described, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
@@ -16,7 +15,7 @@ const ACCESS: Readonly<Record<string, Convert>> = {
   network_authorizer: oneClassOf(["AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"], "--network-authorizer"),
   cidr_authorizer: cidrAuthorizer,
   role_manager: described(
-    "always CassandraRoleManager; another one gets a warning",
+    "always CassandraRoleManager; another one stops the node",
     oneClassOf(["CassandraRoleManager"]),
   ),
   internode_authenticator: described(
@@ -191,11 +190,9 @@ function scyllaAuditLog(value: unknown, context: Context): string[] {
 }
 
 function auditArgs(included: readonly string[], excluded: readonly string[], context: Context): string[] {
-  const { setting, block } = context
   const categories = chosenCategories(included.join(), excluded.join())
   if (categories.length > 0) return ["--audit-log", categories.join(",")]
-  block(`${setting}: the categories leave nothing to log`)
-  return []
+  throw new Error(`${context.setting}: the categories leave nothing to log`)
 }
 
 function warnAlways(reason: string): Convert {
