@@ -37,12 +37,12 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "deletion-reopens-bucket",
     description: "A deletion of a whole partition makes the stage compare, and delete, the rows of closed buckets.",
-    file: "coordinator/views/stages/open-buckets.ts",
+    file: "coordinator/views/fills/open-buckets.ts",
     right: "return this.keys.from(extent, Math.max(record.floorMs, Math.min(toMs, openMs)))",
     wrong: "return extent",
     more: [
       {
-        file: "coordinator/views/stages/open-buckets.ts",
+        file: "coordinator/views/fills/open-buckets.ts",
         right: "return this.isDecided(startMs) || nowMs >= closesAtMs(this.record, startMs)",
         wrong: "return !this.#buckets.isRegular(startMs)",
       },

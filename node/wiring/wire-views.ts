@@ -30,6 +30,7 @@ import { BucketCloser } from "../../coordinator/views/fills/bucket-closer.ts"
 import { ClusterTime } from "../../coordinator/views/state/cluster-time.ts"
 import { LateWrites } from "../../coordinator/views/fills/late-writes.ts"
 import { ViewStalls } from "../../coordinator/views/jobs/view-stalls.ts"
+import { FILLS } from "../../coordinator/views/fills/fill.ts"
 
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
@@ -78,6 +79,7 @@ export function wireViewWork(
     sizes: base.sizes,
     functions,
     coordinator,
+    fills: FILLS,
     claimsFile: fileOf("stage-claims"),
     backlog: () => views.liveBacklog,
     sending: (ids) => views.sending(ids, views.lastVersion),

@@ -85,7 +85,8 @@ export async function* resultPages(run: ComputingRequest, result: TableSchema): 
   }
   // Computing rows on one node takes no other dependencies.
   const deps = { self: 0, clock, sizes: run.sizes, functions, coordinator } as StageDeps
-  const stage = new StageRows(deps, schema, result, run.options.refreshedAt, run.options.parameters)
+  const { refreshedAt, parameters } = run.options
+  const stage = new StageRows(deps, schema, result, { refreshedAt, parameters })
   const extents: Extent[] = [{ target: { kind: "range", range: FULL_RANGE }, slices: null, after: null }]
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
     const bookmarks = extent.target.kind === "partition" ? stage.bookmarks : null

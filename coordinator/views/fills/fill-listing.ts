@@ -5,7 +5,7 @@ import { type ListedInterval, clippedIntervals, mergedIntervals } from "../../..
 import type { TableSchema } from "../../../data/schema/schema.ts"
 import { rootsOf } from "../../../data/views/stages.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { closedBeforeMs, undecidedFromMs } from "../stages/closing-times.ts"
+import { closedBeforeMs, undecidedFromMs } from "./closing-times.ts"
 
 /** The year 1, which every driver can represent. */
 const EARLIEST_MS = -62_135_596_800_000

@@ -25,7 +25,7 @@ import type { Clock } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { ClusterTime } from "../state/cluster-time.ts"
-import { closesAtMs } from "../stages/closing-times.ts"
+import { closesAtMs } from "./closing-times.ts"
 import { timeIn } from "../../../cql/values/time-values.ts"
 
 const WARNING_INTERVAL_MS = 60_000

@@ -15,7 +15,7 @@ import {
   mergedIntervals,
 } from "../../../data/views/listed-intervals.ts"
 import type { Schema } from "../../../data/schema/schema.ts"
-import { closedBeforeMs, firstYoungerMs, undecidedFromMs } from "../stages/closing-times.ts"
+import { closedBeforeMs, firstYoungerMs, undecidedFromMs } from "./closing-times.ts"
 
 /** A row that a client wrote just before the view was created may have a timestamp this far ahead. */
 const KEPT_SKEW_MS = 1000

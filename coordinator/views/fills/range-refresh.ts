@@ -22,7 +22,7 @@ import {
   type RefreshRange,
 } from "../../cluster/range-refreshes.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
-import { isPaused, whyLoading } from "../stages/fill.ts"
+import { isPaused, whyLoading } from "./fill.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import type { ViewWaits } from "../waits/view-waits.ts"
 import { basisOf, clearedListings, nextLevel, viewsOf, withUnverified } from "./refresh-levels.ts"

@@ -15,7 +15,7 @@ import { rootsOf } from "../../../data/views/stages.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { FillChange, FillRecords } from "../../cluster/fill-records.ts"
 import type { RefreshLevel, RefreshRange } from "../../cluster/range-refreshes.ts"
-import { hasKnownLifetime, intactFromMs } from "../stages/intact-buckets.ts"
+import { hasKnownLifetime, intactFromMs } from "./intact-buckets.ts"
 import { inheritedIntervals } from "./fill-listing.ts"
 import { dueFloorMs } from "./next-records.ts"
 

@@ -23,9 +23,9 @@ import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { RefreshLevel } from "../../cluster/range-refreshes.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
 import { type GroupPosition, NO_PREFIX, comparePositions } from "../aggregates/group-position.ts"
-import { FillKeys } from "../stages/fill-keys.ts"
+import { FillKeys } from "./fill-keys.ts"
 import { groupId } from "../stages/group-id.ts"
-import { intactFromMs } from "../stages/intact-buckets.ts"
+import { intactFromMs } from "./intact-buckets.ts"
 import { type Difference, comparePages, mutationsOf } from "../stages/row-differences.ts"
 import { secondsOf } from "../stages/stage-deps.ts"
 import { inputDepths } from "../stages/stage-inputs.ts"
@@ -73,10 +73,10 @@ export class RefreshPages {
     const readHere: RowDeps["coordinator"]["readHere"] = (command, sink) =>
       completed((done) => deps.coordinator.read(command, CONSISTENCY.quorum, sink, { done }))
     const readFrom: RowDeps["coordinator"]["readFrom"] = async (command, _nodes, sink) => readHere(command, sink)
-    this.rows = new StageRows({ ...deps, coordinator: { readHere, readFrom } }, schema, table)
+    this.#keys = new FillKeys(view, table)
+    this.rows = new StageRows({ ...deps, coordinator: { readHere, readFrom } }, schema, table, { fillKeys: this.#keys })
     this.#deps = deps
     this.#view = view
-    this.#keys = new FillKeys(view, table)
     this.#depths = inputDepths(schema, view)
   }
 

@@ -13,7 +13,7 @@ import {
 import { interval, mergedIntervals } from "../../../data/views/listed-intervals.ts"
 import type { Schema } from "../../../data/schema/schema.ts"
 import { rootsOf } from "../../../data/views/stages.ts"
-import { undecidedFromMs } from "../stages/closing-times.ts"
+import { undecidedFromMs } from "./closing-times.ts"
 import { keptAt } from "./next-records.ts"
 
 export function hasCurrentSources({ sources }: FillRecord, view: FillingView, schema: Schema): boolean {

@@ -22,7 +22,7 @@ import { type StageQuorum, globalQuorumAmong, quorumAmong } from "./stage-quorum
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
 import { type ChangeTracker, type RowPage, StageRows } from "./stage-rows.ts"
 import type { PageEnd, RowOwner } from "./stored-page.ts"
-import type { Fill } from "./fill.ts"
+import type { FillHooks } from "./fill-hooks.ts"
 import { refreshedAt } from "../state/view-state.ts"
 import { WrappedExtents } from "./wrapped-extents.ts"
 
@@ -65,7 +65,7 @@ const NOTHING_COMPARED: LocalComparison = {
 export class StagePages {
   readonly result: TableSchema
   /** Set if the result is a user's table. */
-  readonly fill: Fill | null
+  readonly fill: FillHooks | null
   readonly wrapped = new WrappedExtents()
   isStopped = false
   /** The number of updates that have written rows. */
@@ -89,7 +89,7 @@ export class StagePages {
     result: TableSchema,
     coversPending: boolean,
     expiries: ChangeTracker,
-    fill: Fill | null,
+    fill: FillHooks | null,
   ) {
     this.fill = fill
     this.#coversPending = coversPending
@@ -106,7 +106,10 @@ export class StagePages {
     const result = schema.tableById(this.result.id)
     if (this.isStopped || result === null) throw new UnavailableError(CONSISTENCY.one, 1, 0)
     if (this.#rows?.schema !== schema)
-      this.#rows = new StageRows(this.#deps, schema, result, (view) => refreshedAt(this.#deps.metadata.current(), view))
+      this.#rows = new StageRows(this.#deps, schema, result, {
+        refreshedAt: (view) => refreshedAt(this.#deps.metadata.current(), view),
+        fillKeys: this.fill?.open.keys,
+      })
     return this.#rows
   }
 

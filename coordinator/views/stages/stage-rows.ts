@@ -18,7 +18,6 @@ import { type StageDeps, msOf, secondsOf } from "./stage-deps.ts"
 import { type PageEnd, type ResultRow, type RowOwner, StoredPage } from "./stored-page.ts"
 import { filledColumns } from "../../../cql/fills/filled-tables.ts"
 import { isFillingView } from "../../../data/views/fills.ts"
-import { FillKeys } from "./fill-keys.ts"
 import { sourceOf } from "./stage-inputs.ts"
 import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
@@ -80,6 +79,19 @@ type RefreshedAt = (view: TableSchema) => number | null
 
 const selectsOf = memoized((_owner: object) => new WeakMap<Schema, StageSelect>())
 
+/** Translates between the keys of a filling view and those of its table (../fills/fill-keys.ts). */
+export interface TableKeys {
+  viewExtent(extent: Extent): Extent
+  tableClustering(values: readonly Buffer[]): Buffer
+}
+
+interface RowOptions {
+  readonly refreshedAt?: RefreshedAt | undefined
+  readonly parameters?: Parameters | null | undefined
+  /** Required if the result is a filled table. */
+  readonly fillKeys?: TableKeys | undefined
+}
+
 export class StageRows {
   readonly schema: Schema
   readonly result: TableSchema
@@ -91,7 +103,7 @@ export class StageRows {
   readonly #deps: RowDeps
   readonly #refreshedAt: RefreshedAt
   readonly #source: TableSchema
-  readonly #fillKeys: FillKeys | null
+  readonly #fillKeys: TableKeys | null
   readonly #select: StageSelect
   readonly #clock: ClockColumns
   readonly #selectIndexes: readonly number[]
@@ -103,8 +115,7 @@ export class StageRows {
     deps: RowDeps,
     schema: Schema,
     result: TableSchema,
-    refreshedAt: RefreshedAt = () => null,
-    parameters: Parameters | null = null,
+    { refreshedAt = () => null, parameters = null, fillKeys }: RowOptions,
   ) {
     this.#parameters = parameters
     this.#refreshedAt = refreshedAt
@@ -112,7 +123,8 @@ export class StageRows {
     this.result = result
     const source = sourceOf(schema, result) as TableSchema
     const isFill = result.descriptor.stage === undefined && isFillingView(source)
-    this.#fillKeys = isFill ? new FillKeys(source, result) : null
+    assert(isFill === (fillKeys !== undefined), "exactly the rows of a filled table have its keys")
+    this.#fillKeys = fillKeys ?? null
     // A filled table may have further columns.
     const regulars = result.regulars
       .filter(({ name }) => !isFill || filledColumns(source).some((each) => each.name === name))

@@ -35,7 +35,7 @@ import { StageVoter } from "./stage-voter.ts"
 import type { PartitionWrite } from "../../../data/store/table-changes.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
 import { isFillingView } from "../../../data/views/fills.ts"
-import { Fill, type SavedFill } from "./fill.ts"
+import type { Fills, SavedFill } from "./fill-hooks.ts"
 import { THROTTLE_FROM } from "../outbox/pressure.ts"
 import { differenceOf, intersectionOf, unionOf } from "../../../data/ring/range-set.ts"
 
@@ -96,7 +96,7 @@ export class Stage implements StageParts {
   #refreshedSeconds: number | null = null
 
   constructor(
-    deps: StageDeps,
+    deps: StageDeps & { readonly fills: Fills },
     claims: StageClaims,
     result: TableSchema,
     source: TableSchema,
@@ -118,7 +118,7 @@ export class Stage implements StageParts {
     this.#pressure = new StagePressure(sizes)
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
     const isFill = result.descriptor.stage === undefined && isFillingView(source)
-    const fill = isFill ? new Fill(deps, source, result, this) : null
+    const fill = isFill ? deps.fills.create(deps, source, result, this) : null
     const tracker: ChangeTracker = {
       expires: (table, key, clustering, seconds) => {
         const [depth, atMs] = [this.#depths.get(table) ?? 0, 1000 * seconds]

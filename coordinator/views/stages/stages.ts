@@ -23,7 +23,7 @@ import { type PendingWork, Stage } from "./stage.ts"
 import { canonicalJson } from "../../../data/support/canonical-json.ts"
 import { filledTableOf, fillingViews, isAttached, isFillingView } from "../../../data/views/fills.ts"
 import type { ListedInterval } from "../../../data/views/listed-intervals.ts"
-import { isPaused } from "./fill.ts"
+import type { Fills } from "./fill-hooks.ts"
 import { isImmediate } from "../../../data/views/view-maintenance.ts"
 
 /** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
@@ -82,7 +82,7 @@ interface RunningStage {
 const WITHOUT_EFFECT = { copy: null, rebuild: null, innerOf: null, indexes: null, needsRebuild: null }
 
 export class Stages {
-  readonly #deps: StageDeps
+  readonly #deps: StageDeps & { readonly fills: Fills }
   readonly #claims: StageClaims
   readonly #running = new Map<TableId, RunningStage>()
   #halted: RunningStage[] = []
@@ -93,7 +93,7 @@ export class Stages {
   #timer: Timer | null = null
 
   /** Registers a request handler, so it must run before the router starts. */
-  constructor(deps: StageDeps) {
+  constructor(deps: StageDeps & { readonly fills: Fills }) {
     this.#deps = deps
     this.#claims = new StageClaims(deps, (result) => this.of(result)?.voter)
     deps.messages.answer(SCRUB_REQUEST.stage, async (payload) =>
@@ -262,7 +262,7 @@ export class Stages {
       definitionDigest((schema.tableById(id) as TableSchema).descriptor),
       snapshot.truncationEpoch(id),
     ])
-    if (!isResult(result) && isFillingView(source) && isPaused(schema, source)) tables.push(["paused"])
+    if (!isResult(result) && isFillingView(source) && this.#deps.fills.isPaused(schema, source)) tables.push(["paused"])
     const signature = md5(canonicalJson([ranges, ahead, tables, sizes.stageMarkBytes])).toString("hex")
     const before = this.#running.get(result.id)
     if (before?.signature === signature) return

@@ -1,17 +1,12 @@
 // Groups of a filling view that will be marked later, by the start of their bucket. An id in a set takes a third of the
 // memory of a mark or a timer. Beyond the limit, only the buckets are kept, and in the end only the earliest ones.
-import { ENTRY_BYTES, type GroupId } from "./group-id.ts"
+import type { SavedGroups } from "../stages/fill-hooks.ts"
+import { ENTRY_BYTES, type GroupId } from "../stages/group-id.ts"
 
 const ID_BYTES = 70
 
 /** Null stands for every group of the bucket. */
 export type BucketGroups = readonly [startMs: number, ids: Set<GroupId> | null]
-
-/** Serialized as JSON in the restart checkpoint. */
-export interface SavedGroups {
-  readonly buckets: readonly (readonly [startMs: number, ids: readonly GroupId[] | null])[]
-  readonly forgottenFromMs: number | null
-}
 
 export class WaitingGroups {
   readonly #maxBytes: number

@@ -16,7 +16,7 @@ import { derivesFromTable } from "../../../data/views/view-forms.ts"
 import { unwrappedValue, wrappedValue } from "../../../data/entries/wrapped-values.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { slicesBeyond } from "../../reads/read-position.ts"
-import { type GroupId, groupId } from "./group-id.ts"
+import { type GroupId, groupId } from "../stages/group-id.ts"
 import { extremeTime, timeIn, timeValue } from "../../../cql/values/time-values.ts"
 
 const SIZE_BYTES = 4

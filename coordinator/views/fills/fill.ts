@@ -2,22 +2,19 @@
 // bucket is open. Changes before that wait for the opening, so that the group is computed once.
 import { failureError } from "../../../cql/functions/failure-functions.ts"
 import type { FillingView } from "../../../data/views/fills.ts"
-import type { ListedInterval } from "../../../data/views/listed-intervals.ts"
 import type { Schema, TableId, TableSchema } from "../../../data/schema/schema.ts"
 import type { PartitionWrite } from "../../../data/store/table-changes.ts"
 import { rootsOf } from "../../../data/views/stages.ts"
-import type { TokenRange } from "../../../data/ring/topology.ts"
 import { derivesFromTable } from "../../../data/views/view-forms.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { NO_PREFIX } from "../aggregates/group-position.ts"
-import type { DirtyMarks } from "./dirty-marks.ts"
-import { type GroupId, groupId, keyIn, prefixIn, rangeId, rangeIn } from "./group-id.ts"
-import { type Difference, isAsWanted } from "./row-differences.ts"
-import type { StageClaims } from "./stage-claims.ts"
-import type { StageDeps } from "./stage-deps.ts"
-import { type Failure, nextFailure } from "./stage-failures.ts"
+import type { FillHooks, FillStage, Fills, SavedFill } from "../stages/fill-hooks.ts"
+import { type GroupId, groupId, keyIn, prefixIn, rangeId, rangeIn } from "../stages/group-id.ts"
+import { type Difference, isAsWanted } from "../stages/row-differences.ts"
+import type { StageDeps } from "../stages/stage-deps.ts"
+import { type Failure, nextFailure } from "../stages/stage-failures.ts"
 import { OpenBuckets } from "./open-buckets.ts"
-import { type SavedGroups, WaitingGroups } from "./waiting-groups.ts"
+import { WaitingGroups } from "./waiting-groups.ts"
 
 /** Each set of waiting groups may take this many times the memory of the marks. */
 const WAITING_FACTOR = 4
@@ -26,22 +23,9 @@ const COLLECT_MS_PER_ROW = 1
 const MAX_COLLECT_FRACTION = 1 / 4
 const MAX_COLLECT_MS = 900_000
 
-/** Serialized as JSON in the restart checkpoint. */
-export interface SavedFill {
-  readonly waiting: readonly SavedGroups[]
-  readonly missed: readonly ListedInterval[]
-}
+export const FILLS: Fills = { create: (deps, view, table, stage) => new Fill(deps, view, table, stage), isPaused }
 
-export interface FillStage {
-  readonly marks: DirtyMarks
-  readonly claims: StageClaims
-  /** The number of clustering columns in a group. */
-  readonly depth: number
-  readonly ranges: readonly TokenRange[]
-  markEverything(): void
-}
-
-export class Fill {
+class Fill implements FillHooks {
   readonly open: OpenBuckets
   /** Set while a load pauses the stage, because a load that was interrupted does not end by itself. */
   failure: Failure | null = null
