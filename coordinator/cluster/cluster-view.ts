@@ -29,10 +29,25 @@ export class ClusterView {
     return node === this.self || this.#liveness.isAlive(node)
   }
   isAiling(node: NodeId): boolean {
-    return this.#liveness.isAiling?.(node) === true
+    return this.#liveness.isAiling(node)
   }
   canStore(node: NodeId): boolean {
-    return this.#liveness.canStore?.(node) !== false
+    return this.#liveness.canStore(node)
+  }
+  /**
+   * Moves the ailing nodes to the end of `nodes`, and otherwise keeps their order. Returns the number of well nodes.
+   * Requests prefer well nodes in this way, but never fail for the lack of them (docs/internals/ailing-nodes.md).
+   */
+  orderByHealth(nodes: NodeId[]): number {
+    // This runs for every read, so it works in place.
+    let well = 0
+    for (let at = 0; at < nodes.length; at++) {
+      const node = nodes[at] as NodeId
+      if (this.isAiling(node)) continue
+      if (at > well) nodes.copyWithin(well + 1, well, at)
+      nodes[well++] = node
+    }
+    return well
   }
   isInOwnDataCenter(node: NodeId): boolean {
     return node === this.self || this.snapshot().nodes.get(node)?.dataCenter === this.#ownDataCenter()

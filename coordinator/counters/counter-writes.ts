@@ -153,8 +153,9 @@ export class CounterWrites {
     const alive = placement.read.filter((node) => node !== view.self && view.isAlive(node))
     if (alive.length === 0) return false
     // The leader should count towards the level, then be well, and then be near.
-    const rankOf = (node: number): number =>
-      (view.counts(node, consistency) ? 0 : 4) + (view.isAiling(node) ? 2 : 0) + (view.isInOwnDataCenter(node) ? 0 : 1)
+    alive.sort((a, b) => Number(view.isInOwnDataCenter(b)) - Number(view.isInOwnDataCenter(a)))
+    view.orderByHealth(alive)
+    alive.sort((a, b) => Number(view.counts(b, consistency)) - Number(view.counts(a, consistency)))
     const request = new ForwardedUpdate(consistency, required, completion)
     const { router, timeouts } = this.#deps
     const { deadlineMs } = completion
@@ -171,7 +172,7 @@ export class CounterWrites {
       out.uint8(consistency)
       out.bytes(mutation)
       // A message that the network rejects was never sent, so it is safe to try another leader.
-      if (alive.sort((a, b) => rankOf(a) - rankOf(b)).some((node) => router.send(node))) return true
+      if (alive.some((node) => router.send(node))) return true
       this.#requests.remove(request)
       request.expire()
       return true

@@ -77,7 +77,7 @@ class Setting {
       directory: DIRECTORY,
       clock,
       metadata: this.cluster.source,
-      liveness: { isAlive: () => this.isUp },
+      liveness: { isAlive: () => this.isUp, isAiling: () => false, canStore: () => true },
       log: (line) => this.lines.push(line),
       diskFailed: (error) => this.diskFailures.push(error.message),
       ...part,

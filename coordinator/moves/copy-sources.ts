@@ -29,7 +29,7 @@ interface QuorumGroup {
 
 export function sourcesOfMove(
   snapshot: Snapshot,
-  liveness: Liveness,
+  liveness: Pick<Liveness, "isAlive">,
   keyspace: string,
   { read, next }: Placement,
 ): Sources {
@@ -43,7 +43,7 @@ export function sourcesOfMove(
 /** The sources for `nodetool rebuild`. If `dataCenter` is null, they may be in any data centre. */
 export function sourcesOfRebuild(
   snapshot: Snapshot,
-  liveness: Liveness,
+  liveness: Pick<Liveness, "isAlive">,
   self: NodeId,
   { read }: Placement,
   dataCenter: string | null,
@@ -81,7 +81,11 @@ function quorumGroups({ nodes }: Snapshot, replication: Replication, owners: rea
 }
 
 /** Adds owners to `required`, in their order, until one of them is in every quorum of each group. */
-function choose(liveness: Liveness, groups: readonly QuorumGroup[], required: readonly NodeId[]): Sources {
+function choose(
+  liveness: Pick<Liveness, "isAlive">,
+  groups: readonly QuorumGroup[],
+  required: readonly NodeId[],
+): Sources {
   const nodes = new Set(required)
   const awaited = new Set<NodeId>()
   for (const { owners, factor } of groups) {

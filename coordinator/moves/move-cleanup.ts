@@ -52,7 +52,12 @@ export async function cleanUpAfterMove(options: CleanupOptions, shouldContinue: 
 }
 
 /** The ranges of other nodes whose replicas fail the check of last-copies.ts, so that no copy of them may be deleted. */
-export function unsafeToDelete(snapshot: Snapshot, liveness: Liveness, keyspace: string, self: NodeId): Shortfall[] {
+export function unsafeToDelete(
+  snapshot: Snapshot,
+  liveness: Pick<Liveness, "isAlive">,
+  keyspace: string,
+  self: NodeId,
+): Shortfall[] {
   return isBuiltInKeyspace(keyspace)
     ? []
     : shortfalls(snapshot, liveness, keyspace, ({ read, write }) => (write.includes(self) ? null : read))

@@ -37,7 +37,7 @@ export interface OwnershipCopyPlan {
   /** The table is one of the keyspace, or system.paxos. */
   rangesOf(keyspace: string, table: TableSchema): readonly TokenRange[]
   /** `usable` tells which nodes are up and complete in the range. */
-  sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Liveness): Sources
+  sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Pick<Liveness, "isAlive">): Sources
   /** Set by a refill, which copies one table or the Paxos state, and has already chosen the incomplete sources. */
   readonly refill?: ChosenSources
   /** Called at the start, with a function that returns the part that is done. */

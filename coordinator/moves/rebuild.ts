@@ -99,7 +99,12 @@ export class Rebuild {
     return true
   }
 
-  #sources(keyspace: string, placement: Placement, dataCenter: string | null, usable: Liveness): Sources {
+  #sources(
+    keyspace: string,
+    placement: Placement,
+    dataCenter: string | null,
+    usable: Pick<Liveness, "isAlive">,
+  ): Sources {
     const { self, metadata, clock } = this.#options
     const snapshot = metadata.current()
     const sources = sourcesOfRebuild(snapshot, usable, self, placement, dataCenter, keyspace)

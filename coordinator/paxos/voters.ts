@@ -47,9 +47,11 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   const required = Math.max(majorityAmong(placement.read, nodes, quorum), majorityAmong(placement.next, nodes))
   assert(2 * required > nodes.length, "any two quorums have a replica in common")
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)
-  const spares = contacts.filter((node) => view.isAiling(node))
-  if (spares.length === 0 || contacts.length - spares.length < required) return { contacts, spares: [], required }
-  return { contacts: contacts.filter((node) => !spares.includes(node)), spares, required }
+  const ordered = [...contacts]
+  const well = view.orderByHealth(ordered)
+  if (well < required) return { contacts, spares: [], required }
+  const spares = ordered.splice(well)
+  return { contacts: ordered, spares, required }
 }
 
 /** Whether this node is the partition's only replica, and its acknowledgement alone satisfies the commit level. */

@@ -25,8 +25,7 @@ export function chooseReplicas(
   const required = view.requiredForRead(keyspace, consistency)
   const alive = replicas.filter((node) => view.isAlive(node) && view.counts(node, consistency))
   latency.sort(alive, view.self)
-  if (alive.some((node) => view.isAiling(node)))
-    alive.sort((a, b) => Number(view.isAiling(a)) - Number(view.isAiling(b)))
+  view.orderByHealth(alive)
   const damaged = view.snapshot().damage.nodes
   if (damaged.size > 0) alive.sort((a, b) => Number(damaged.has(a)) - Number(damaged.has(b)))
   const replication = view.readReplication(keyspace)

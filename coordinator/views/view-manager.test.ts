@@ -85,7 +85,7 @@ class Setting {
       clock: this.clock,
       random: new SimulatedRandom("views"),
       store: () => this.store,
-      liveness: { isAlive: () => true },
+      liveness: { isAlive: () => true, isAiling: () => false, canStore: () => true },
       log: () => undefined,
       reportBug: throwBug,
       ...(maxOpen === undefined ? {} : { maxOpen }),

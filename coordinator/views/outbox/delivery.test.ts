@@ -65,7 +65,7 @@ class Peer {
       incarnation,
       router,
       store: () => this.store,
-      liveness: { isAlive: () => true, canStore: (node) => !this.fullNodes.has(node) },
+      liveness: { isAlive: () => true, isAiling: () => false, canStore: (node) => !this.fullNodes.has(node) },
       purgeableBefore: () => 1000 * self,
       metadata,
       clock,

@@ -63,6 +63,7 @@ export class OutboxFixture implements Delivery {
       liveness: {
         isAlive: (node) => this.alive.has(node),
         isAiling: (node) => ailing.has(node),
+        canStore: () => true,
         get isAvoided() {
           return ailing.has(1)
         },

@@ -92,8 +92,6 @@ export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): P
   })
   if (!lacking.every((nodes) => nodes !== null)) return { ticket, obstacle: DIRTY }
   const nodes = [...new Set(lacking.flat())]
-  const distant = nodes.filter(
-    (node) => node !== self && (!liveness.isAlive(node) || liveness.isAiling?.(node) === true),
-  )
+  const distant = nodes.filter((node) => node !== self && (!liveness.isAlive(node) || liveness.isAiling(node)))
   return { ticket, obstacle: null, lacking: nodes, distant }
 }
