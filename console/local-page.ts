@@ -53,8 +53,8 @@ export function mountLocalPage(styleNonce: string): void {
 
   async function command(path: string, body: object = {}): Promise<void> {
     showStatus("", "Working…")
-    await connection.request<{ done: string }>("POST", path, body).then(
-      ({ done }) => showStatus("done", done),
+    await connection.request<{ done?: string; id?: number; command?: string }>("POST", path, body).then(
+      (result) => showStatus("done", result.done ?? `fault ${result.id}: ${result.command}`),
       (error: Error) => {
         showStatus("error", error.message)
         if (error instanceof ResponseError && error.status === 401) login.open(error.message)
@@ -68,6 +68,6 @@ export function mountLocalPage(styleNonce: string): void {
   }
 
   function fault(...args: string[]): Promise<void> {
-    return command("/faults", args)
+    return args[0] === "heal" ? command("/heal", args.slice(1)) : command("/v1/faults", { command: args })
   }
 }

@@ -10,7 +10,7 @@ import { directoryPath } from "../options/path-option.ts"
 import type { JournalLine } from "./journal.ts"
 import { type ControlEndpoint, readControlEndpoint } from "../../node/local/control-endpoint.ts"
 import type { NodeReport, NodeVerb } from "./control/node-actions.ts"
-import { DEFAULT_DATA } from "./command-text.ts"
+import { DEFAULT_DATA, joinedText } from "./command-text.ts"
 
 const STATUS_TIMEOUT_MS = 10_000
 /** Longer than a node needs to stop and start again. */
@@ -46,15 +46,15 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
       const path = `${verb}${onStaleData === undefined ? "" : `?on-stale-data=${onStaleData}`}`
       // Send the commands concurrently, because a starting node may wait for the others.
       await Promise.all(
-        names.map((name) => runAction(() => postCommand(data, `/nodes/${encodeURIComponent(name)}/${path}`))),
+        names.map((name) => runAction(() => postCommand(data, `/v1/nodes/${encodeURIComponent(name)}/${path}`))),
       )
     })
   }
   add("add", "add a node and wait until it has bootstrapped").action(({ data }: { data: string }) =>
-    runAction(() => postCommand(data, "/nodes")),
+    runAction(() => addNode(data)),
   )
   add("reset", "clear all faults, delete all data and restart with the same number of nodes").action(
-    ({ data }: { data: string }) => runAction(() => postCommand(data, "/reset")),
+    ({ data }: { data: string }) => runAction(() => postCommand(data, "/v1/reset")),
   )
   add("snapshot", "take a point-in-time copy of the data of all nodes")
     .argument("<name>", "a name for the snapshot")
@@ -80,9 +80,17 @@ export async function postCommand(data: string, path: string, body?: unknown): P
 
 async function snapshot(name: string, data: string): Promise<void> {
   const { checkSnapshotName } = await import("./cluster-copies.ts")
-  // Validate the name here as well as on the server, because URL normalization would swallow the name "..".
   checkSnapshotName(name)
-  await postCommand(data, `/snapshots/${name}`)
+  await postCommand(data, "/v1/snapshots", { name })
+}
+
+async function addNode(data: string): Promise<void> {
+  const node = (await sendControlRequest(data, "POST", "/v1/nodes")) as unknown as NodeReport
+  process.stdout.write(`${joinedText(node)}\n`)
+}
+
+export async function listNodes(data: string): Promise<readonly NodeReport[]> {
+  return (await sendControlRequest(data, "GET", "/v1/nodes"))["nodes"] as readonly NodeReport[]
 }
 
 interface ForkOptions {
@@ -115,9 +123,7 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
 async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
   // Exit quietly if the reader closes the pipe, as in `logs -f | head`.
   process.stdout.on("error", () => process.exit(0))
-  const known = ((await sendControlRequest(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(
-    ({ name }) => name,
-  )
+  const known = (await listNodes(data)).map(({ name }) => name)
   let last = 0
   do {
     const { lines } = (await sendControlRequest(data, "GET", `/logs?after=${last}`)) as unknown as {
@@ -134,7 +140,7 @@ async function showLogs(data: string, names: readonly string[], isFollowing: boo
 }
 
 async function showStatus(data: string): Promise<void> {
-  const { nodes } = (await sendControlRequest(data, "GET", "/nodes")) as unknown as { nodes: readonly NodeReport[] }
+  const nodes = await listNodes(data)
   const places = nodes.map(({ address, nativePort }) => `${address}:${nativePort}`)
   const nameWidth = maxOf(nodes.map(({ name }) => name.length))
   const placeWidth = maxOf(places.map((place) => place.length))
@@ -145,7 +151,8 @@ async function showStatus(data: string): Promise<void> {
   })
 }
 
-function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): string {
+/** A cluster of 0.8.0 omits `lastEnd`. */
+function stateText({ state, isPaused, pid, lastEnd = null, stoppedBy }: NodeReport): string {
   if (stoppedBy !== null) return `failed    process ${pid} rejects clients until it is restarted: ${stoppedBy}`
   if (isPaused) return `paused    process ${pid}`
   if (pid !== null) return `${state.padEnd(8)}  process ${pid}`

@@ -28,3 +28,7 @@ export function shellWord(text: string): string {
   if (/^[\w./:=,-]+$/.test(text)) return text
   return process.platform === "win32" ? `"${text.replaceAll('"', '""')}"` : `'${text.replaceAll("'", "'\\''")}'`
 }
+
+export function joinedText(node: { name: string; address: string; nativePort: number; pid: number | null }): string {
+  return `${node.name} has joined and bootstrapped: ${node.address}:${node.nativePort} (process ${node.pid})`
+}

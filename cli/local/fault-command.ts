@@ -1,9 +1,22 @@
 // The `belvedere fault` command: injects faults into a local cluster that is running in another terminal, and heals
 // them. The fault syntax is defined in node/faults/fault-parser.ts.
 import { maxOf } from "../../data/support/arrays.ts"
-import { UsageError, sendControlRequest, extractDataOption, runAction, postCommand } from "./cluster-command.ts"
+import {
+  UsageError,
+  sendControlRequest,
+  extractDataOption,
+  listNodes,
+  runAction,
+  postCommand,
+} from "./cluster-command.ts"
 import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
-import type { FaultReport } from "./cluster-watch.ts"
+
+/** The schema "Fault" of the control API. */
+interface Fault {
+  readonly id: number
+  readonly command: string
+  readonly done?: string
+}
 
 export const OTHER_USAGE: readonly (readonly [string, string])[] = [
   ["pause node2", "suspend the process, like a long garbage collection pause; its sockets stay open"],
@@ -25,19 +38,39 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
       if (rest.length === 0) throw new UsageError(`expected a node, as in \`fault ${verb} node2\``)
       // Try every node, even if the command fails for one of them.
       await Promise.all(
-        rest.map((name) => runAction(() => postCommand(data, `/nodes/${encodeURIComponent(name)}/${verb}`))),
+        rest.map((name) => runAction(() => postCommand(data, `/v1/nodes/${encodeURIComponent(name)}/${verb}`))),
       )
       return
     }
-    await postCommand(data, "/faults", args)
+    await (verb === "heal" ? heal(data, rest) : addFault(data, args))
   })
 }
 
+async function addFault(data: string, args: readonly string[]): Promise<void> {
+  const { id, command, done } = (await sendControlRequest(data, "POST", "/v1/faults", {
+    command: args,
+  })) as unknown as Fault
+  process.stdout.write(`${done ?? `fault ${id}: ${command}`}\n`)
+}
+
+async function heal(data: string, numbers: readonly string[]): Promise<void> {
+  try {
+    await postCommand(data, "/heal", numbers)
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    // A cluster of 0.8.0 lacks that route. Any other repeats its error.
+    await postCommand(data, "/faults", ["heal", ...numbers])
+  }
+}
+
 async function showFaults(data: string): Promise<void> {
-  const { faults } = (await sendControlRequest(data, "GET", "/faults")) as unknown as { faults: readonly FaultReport[] }
-  if (faults.length === 0) process.stdout.write("no active faults\n")
-  for (const { number, words: description } of faults)
-    process.stdout.write(`${number === null ? "-" : number}  ${description}\n`)
+  const faults = (await sendControlRequest(data, "GET", "/v1/faults"))["faults"] as readonly Fault[]
+  const paused = (await listNodes(data)).filter(({ isPaused }) => isPaused)
+  const lines = [
+    ...faults.map(({ id, command }) => `${id}  ${command}`),
+    ...paused.map(({ name }) => `-  pause ${name}`),
+  ]
+  process.stdout.write(`${lines.length === 0 ? "no active faults" : lines.join("\n")}\n`)
 }
 
 function usage(): string {

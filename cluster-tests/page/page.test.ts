@@ -16,7 +16,7 @@ describe("the Cluster panel", () => {
   const ui = useConsole({ statements })
   const { faults } = ui
   const inject = (button: Locator): Promise<unknown> =>
-    Promise.all([ui.page.waitForResponse(/\/cluster\/faults$/), button.click()])
+    Promise.all([ui.page.waitForResponse(/\/cluster\/(v1\/faults|heal)$/), button.click()])
 
   test("one click cuts a link, and another heals it", async () => {
     const line = ui.page.locator(".pair", { has: ui.page.locator("title", { hasText: "node1 and node2" }) })
@@ -123,9 +123,11 @@ describe("the Cluster panel", () => {
 
   test("commands from other origins are rejected", async () => {
     const post = (origin: string): Promise<number> =>
-      fetch(`${ORIGIN}/cluster/faults`, { method: "POST", headers: { origin }, body: `["drop","100%"]` }).then(
-        ({ status }) => status,
-      )
+      fetch(`${ORIGIN}/cluster/v1/faults`, {
+        method: "POST",
+        headers: { origin },
+        body: `{"command":"drop 100%"}`,
+      }).then(({ status }) => status)
     expect([await post("http://example.org"), await post(`http://${FIRST_ADDRESS}:80`), await post("null")]).toEqual([
       403, 403, 403,
     ])

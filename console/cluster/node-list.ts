@@ -37,7 +37,7 @@ export function makeNodeList(context: PanelContext): HTMLElement {
 function makeRow({ name, address, nativePort, admin }: WatchedNode, context: PanelContext): Row<Entry> {
   // The label of a button is its verb. Restarting a failed node is also `start`.
   const sendVerb = (label: string): Promise<void> =>
-    context.command(`/nodes/${name}/${label === "Restart" ? "start" : label.toLowerCase()}`)
+    context.command(`/v1/nodes/${name}/${label === "Restart" ? "start" : label.toLowerCase()}`)
   const power = makeButton("Kill", sendVerb)
   const pause = makeButton("Pause", sendVerb)
   const faults = Object.entries(FAULTS).map(([label, [kind, ...args]]) =>

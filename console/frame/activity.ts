@@ -13,7 +13,7 @@ export function makeFaultList({ onWatch, command, fault }: PanelContext): HTMLEl
     ({ number, words }) => `${number} ${words}`,
     ({ number, words }) => {
       const click = (): Promise<void> =>
-        number === null ? command(`/nodes/${words.split(" ")[1]}/resume`) : fault("heal", String(number))
+        number === null ? command(`/v1/nodes/${words.split(" ")[1]}/resume`) : fault("heal", String(number))
       const heal = make("button", { class: "small", "aria-label": `Heal ${words}`, click }, "Heal")
       return { element: make("li", {}, make("code", {}, words), heal), update() {} }
     },

@@ -55,7 +55,8 @@ export class Connection {
     // A node cannot forward the response to a command that stops it.
     const target = this.#nodes.get(/\/nodes\/(\w+)\//.exec(path)?.[1] ?? "")
     const { origin } = new URL((await this.#get("/console/ping", PING_TIMEOUT_MS, target)).url)
-    const credentials = this.#credentials
+    // The public API needs no login, and rejects unknown fields.
+    const credentials = path.startsWith("/v1/") ? null : this.#credentials
     const timeout = AbortSignal.timeout(POST_TIMEOUT_MS)
     const response = await fetch(`${origin}/cluster${path}`, {
       method: "POST",

@@ -18,7 +18,7 @@ import { loadPageBundle } from "./page-files.ts"
 
 const ALLOWED = [
   /^GET \/cluster\/(watch|copies)(\?.*)?$/,
-  /^POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume))$/,
+  /^POST \/cluster\/(heal|(v1\/)?(faults|nodes\/\w+\/(start|kill|pause|resume)))$/,
   /^(GET|POST) \/cluster\/console(\/[\w-]+)+(\?.*)?$/,
 ]
 const FILES = new Map([

@@ -2,12 +2,13 @@
 import { type Target, askNode } from "../../../node/admin/admin-client.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { LocalNode, LocalNodeState } from "../../../node/local/local-node.ts"
+import { joinedText } from "../command-text.ts"
 import { failureOf } from "../cluster-watch.ts"
 import { ControlError, type RouteContext } from "./route.ts"
 
 const MEMBER_POLL_MS = 200
 
-/** One node in the response to GET /nodes. Serialized as JSON; property names are part of the format. */
+/** One node in the response to GET /v1/nodes. Serialized as JSON; property names are part of the format. */
 export interface NodeReport {
   readonly name: string
   readonly address: string
@@ -119,7 +120,7 @@ export async function addNode(cluster: LocalCluster): Promise<string> {
 
 export async function bootstrapNode(node: LocalNode): Promise<string> {
   await node.start()
-  return `${node.name} has joined and bootstrapped: ${node.address}:${node.nativePort} (process ${node.process?.pid})`
+  return joinedText(await reportNode(node))
 }
 
 export async function reportNode(node: LocalNode): Promise<NodeReport> {

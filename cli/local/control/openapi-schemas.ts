@@ -25,9 +25,25 @@ export const SCHEMAS = {
     isPaused: field("boolean", "Whether the process is suspended."),
     pid: nullable("integer", "Null while the node is stopped."),
     stoppedBy: nullable("string", "Why a running node rejects clients, such as a disk failure."),
+    lastEnd: {
+      ...record({
+        code: nullable("integer", "The exit code, or null after a signal."),
+        signal: nullable("string", "For example `SIGKILL`."),
+        atMs: field("number", "Milliseconds since 1970."),
+        wasAsked: field("boolean", "False if the process exited unexpectedly."),
+      }),
+      ...nullable("object", "How the node's previous process ended, or null if it had none."),
+    },
   }),
   NodeList: record({ nodes: list(reference("Node")) }),
-  Fault: record({ id: field("integer", "Not reused while the cluster runs."), command: STRING }),
+  Fault: {
+    ...record({
+      id: field("integer", "Not reused while the cluster runs."),
+      command: STRING,
+      done: field("string", "Only for a new fault that damages a file: a message that names the file."),
+    }),
+    required: ["id", "command"],
+  },
   FaultList: record({ faults: list(reference("Fault")) }),
   FaultRequest: {
     ...record({ command: { description: FAULT_SYNTAX, oneOf: [STRING, list(STRING)] } }),

@@ -1,27 +1,21 @@
-// The routes that `belvedere cluster`, `belvedere fault` and the console use.
+// The routes that `belvedere cluster`, `belvedere fault` and the console use beside those under /v1/.
 //
-//   GET  /nodes               {"nodes": [NodeReport, …]}
-//   POST /nodes               adds a node
-//   POST /nodes/node2/VERB    start, stop, kill, restart, replace, pause, resume or remove
-//                             start and restart accept ?on-stale-data=replace or keep, for that start only
-//   POST /reset               restarts all nodes without data
-//   POST /snapshots/NAME      takes a snapshot (cluster-copies.ts)
 //   GET  /logs?after=N        {"lines": [JournalLine, …]} after line N; waits for a line if there is none
 //   GET  /watch?after=N       a ClusterWatch (cluster-watch.ts), with the events after line N
 //   GET  /copies?table=&key=  {"copies": [FoundKey, …]}
-//   GET  /faults              {"faults": [FaultReport, …]}
-//   POST /faults              the body is a list of arguments (faults/fault-parser.ts), ["heal"] or ["heal", "3"]
+//   POST /heal                the body lists fault numbers as strings, or is [] for all. Unlike /v1/heal, it starts no node
 //
 // A POST responds with {"done": "…"} when the operation has finished.
 import { watchCluster } from "../cluster-watch.ts"
 import { resetCluster, snapshotCluster } from "./cluster-actions.ts"
-import { changeFaults, faultsOf } from "./fault-actions.ts"
+import { argumentList, changeFaults, faultsOf, heal } from "./fault-actions.ts"
 import { addNode, commandNode, reportNode } from "./node-actions.ts"
 import { type Route, done } from "./route.ts"
 
 const LOG_WAIT_MS = 5000
 
-export const UNVERSIONED_ROUTES: readonly Route[] = [
+/** The commands of 0.8.0 call these in place of the routes under /v1/. */
+export const DUPLICATE_ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/nodes",
@@ -56,6 +50,14 @@ export const UNVERSIONED_ROUTES: readonly Route[] = [
     path: "/snapshots/{name}",
     ignoresBody: true,
     handle: async (context) => done(context, await snapshotCluster(context, context.parameters["name"] as string)),
+  },
+]
+
+export const UNVERSIONED_ROUTES: readonly Route[] = [
+  {
+    method: "POST",
+    path: "/heal",
+    handle: async (context) => done(context, await heal(context.cluster, argumentList(context.body))),
   },
   {
     method: "GET",

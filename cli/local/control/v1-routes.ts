@@ -1,4 +1,4 @@
-// The public control API. openapi.ts describes these routes; they and their fields may be added to, but never removed.
+// The public control API. openapi.ts describes these routes.
 import type { ListedFault } from "../../../node/faults/cluster-faults.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
 import { describeCluster, healCluster, resetCluster, snapshotCluster } from "./cluster-actions.ts"
@@ -48,8 +48,8 @@ export const V1_ROUTES: readonly Route[] = [
     path: "/v1/faults",
     async handle(context) {
       const fault = await context.cluster.faults.add(faultArgs(context.body))
-      done(context, addedText(fault))
-      return describeFault(fault)
+      const message = done(context, addedText(fault))
+      return { ...describeFault(fault), ...(fault.fault.kind === "file" && message) }
     },
   },
   {
@@ -105,8 +105,8 @@ export const V1_ROUTES: readonly Route[] = [
 ]
 
 async function describeNode(node: LocalNode): Promise<object> {
-  const { name, address, nativePort, state, isPaused, pid, stoppedBy } = await reportNode(node)
-  return { name, address, nativePort, adminPort: node.adminPort, state, isPaused, pid, stoppedBy }
+  const { name, address, nativePort, state, isPaused, pid, stoppedBy, lastEnd } = await reportNode(node)
+  return { name, address, nativePort, adminPort: node.adminPort, state, isPaused, pid, stoppedBy, lastEnd }
 }
 
 function describeFault({ number, words }: ListedFault): object {
