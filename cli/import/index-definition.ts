@@ -4,7 +4,7 @@
 //
 //   values(c) of a set    keys(c)
 //   full(c)               c
-//   "C"                   C, in older releases
+//   "C"                   C, in older versions of the source
 //   ((k), c)              {"pk": ["k"], "ck": ["c"]}
 //   a vector index        c, or {"tc": "c"} with the columns that it can filter by under other keys
 import type { Dialect } from "../../data/schema/dialect.ts"

@@ -22,7 +22,7 @@ export interface Page {
 export interface ScanOptions {
   /** The `lastKey` of a page, after which the scan starts. */
   readonly afterKey?: readonly Buffer[] | undefined
-  /** In place of `afterKey`, a paging state of the query for the whole table, which earlier releases saved. */
+  /** In place of `afterKey`, a paging state of the query for the whole table, which a state file may hold. */
   readonly pagingState?: Buffer | undefined
   /** The key of the only partition to read. */
   readonly partition?: readonly Buffer[]

@@ -1,5 +1,5 @@
 // Decodes the options that ScyllaDB keeps in the `extensions` column of system_schema.tables and system_schema.views.
-// DESCRIBE shows them too, but older releases lack it.
+// DESCRIBE shows them too, but older versions of ScyllaDB lack it.
 //
 // Numbers are 32-bit little-endian. A map is a count, followed by each key and value as a length and UTF-8 text.
 import { type TextMap, mapLiteral, stringLiteral } from "./cql-text.ts"

@@ -12,7 +12,7 @@ export interface TableState {
   readonly identity: string
   /** The primary key of the last row that was copied, with each column in Base64. */
   readonly lastKey?: readonly string[]
-  /** The source's paging state in Base64, which earlier releases saved in place of `lastKey`. Otherwise it is null. */
+  /** The source's paging state in Base64, which a file may hold in place of `lastKey`. Otherwise it is null. */
   readonly position: string | null
   readonly rows: number
   readonly isComplete: boolean

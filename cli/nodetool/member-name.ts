@@ -31,7 +31,7 @@ export async function memberName(ask: Requester, text: string): Promise<string> 
   if (isIP(host) !== 0) return text
   const { members } = (await ask("status", [])) as { members: { address: string; port: number }[] }
   const isMember = (name: string): boolean => members.some((each) => namesEndpoint(name, each.address, each.port))
-  // A node of an earlier release may have registered under a name.
+  // Stored metadata may list a node under a name.
   if (isMember(text)) return text
   const names = (await resolveHost(host)).map((each) => (text.includes(":") ? formatEndpoint(each, port) : each))
   return names.find(isMember) ?? (names[0] as string)

@@ -90,7 +90,7 @@ export function volumeWarning(directory: string): string | null {
   )
 }
 
-/** A machine from before 0.4.0 has no file of its own. */
+/** A machine's directory may have no file of its own, but only those of its nodes. */
 function hasNodes(directory: string): boolean {
   return isClaimed(PATHS, directory) || (isClaimed(PATHS, `${directory}/node1`) && !isLinked(directory))
 }

@@ -133,7 +133,7 @@ test("moved buckets survive a restart and a repair that began earlier, and a mis
   const claim = ranges.claim(7)
   await ranges.updateOwners(new Map([[7, { since: 5, before: 3, moved: 0b100n, lacking: null }]]))
   await claim.scrubbed()
-  expect(BigInt(file.read()[7].dirty), "what an older release reads").toBe(ALL_BUCKETS)
+  expect(BigInt(file.read()[7].dirty)).toBe(ALL_BUCKETS)
   const restarted = new DirtyRanges(file)
   expect(restarted.claim(7)).toMatchObject({ dirty: 0b101n, moved: 0b100n })
   await restarted.updateOwners(new Map([[7, { since: 9, before: 8, moved: 0n, lacking: null }]]))

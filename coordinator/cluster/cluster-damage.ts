@@ -31,7 +31,6 @@ export interface DamageState {
   readonly gaps: readonly Gap[]
 }
 
-/** These changes require FEATURE_LEVEL.damage. */
 export type DamageChange =
   /** Replaces the node's marks, which account for its gaps up to the given epoch. */
   | { readonly kind: "marks"; readonly node: NodeId; readonly marks: readonly MarkReport[]; readonly gapsUpTo: Epoch }

@@ -9,7 +9,7 @@ export type FillRecords = Readonly<Record<TableId, FillRecord & { readonly epoch
 
 export const NO_FILLS: FillRecords = {}
 
-/** Replaces a record, unless that has changed since the epoch `expected`, which is 0 for none. It needs feature level 11. */
+/** Replaces a record, unless that has changed since the epoch `expected`, which is 0 for none. */
 export interface FillChange {
   readonly kind: "fill"
   readonly table: TableId

@@ -1,7 +1,7 @@
 // Asserts the invariants of moves.ts for each entry of the metadata log.
 //
 // They compare the states before and after one entry, and assume nothing about the earlier state. A log must replay
-// whichever release wrote it, and older releases reached states that this one does not.
+// whichever release wrote it, so a stored state may be one that no new entry leads to.
 import type { NodeDescriptor } from "../../data/ring/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Move, Ownership } from "./move.ts"

@@ -1,6 +1,6 @@
 // The part of a view job (view-jobs.ts) that recomputes a time range of filled tables (views/fills/range-refresh.ts). The
 // leader of the metadata log does all the work, and saves its progress in the log, so that the next leader continues.
-// The types need feature level 12. They are serialized as JSON; property names are part of the format.
+// The types are serialized as JSON; property names are part of the format.
 import type { ListedInterval } from "../../data/views/listed-intervals.ts"
 import type { TableId } from "../../data/schema/schema.ts"
 import type { Token } from "../../data/ring/topology.ts"

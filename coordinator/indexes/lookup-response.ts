@@ -6,7 +6,6 @@
 //   the lookup's own read response
 //
 // The replica may stop early to bound bytes and time, but it always sends the first record.
-// Versions: sent only when every member has FEATURE_LEVEL.readShortcuts.
 import { ByteWriter } from "../../data/support/bytes.ts"
 import type { RowSink } from "../../data/store/local-store.ts"
 import type { ReadCommand } from "../../data/store/read-command.ts"

@@ -29,7 +29,7 @@ interface SavedTable {
  */
 interface Saved {
   readonly move: Epoch
-  /** Identifies the keyspace and source data centre of a rebuild. Absent for moves, and in files of older releases. */
+  /** Identifies the keyspace and source data centre of a rebuild. Absent for moves. A rebuild's file may lack it too. */
   readonly request?: string
   readonly tables: Readonly<Record<TableId, SavedTable>>
 }

@@ -4,7 +4,7 @@
 // An update's id is the microseconds of the ballot under which it was first proposed, which are unique (ballot.ts). A
 // lineage is the id of its own proposal, then that of the update decided before it, and so on without gaps. NOTHING at
 // the end means that there was no earlier update. The lineage is empty for proposals that change nothing, and for those
-// stored by older releases.
+// that are stored without one.
 //
 // Encoding: one i64 of microseconds per id.
 import type { ByteReader, ByteWriter } from "../../data/support/bytes.ts"

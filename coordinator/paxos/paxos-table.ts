@@ -161,7 +161,7 @@ class StateSink implements RowSink {
       update,
       lineage: readLineage(reader, reader.remaining / UPDATE_ID_BYTES),
     }
-    // The cell may outlive the update if an older release wrote it, or if gc_grace_seconds has since been lowered.
+    // The cell may outlive the update if it is stored with a longer TTL, as it is if gc_grace_seconds has since been lowered.
     return this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty
   }
   #ballot(bytes: Buffer, name: string, atSeconds: number = this.#nowSeconds): Ballot | null {

@@ -15,9 +15,9 @@
 //   [slices]      u32 count, then for each slice: u8 bounds, u16 size, start, u16 size, end
 //                 bounds: 1: start inclusive, 2: end inclusive, 4: sizes are u32 (a bound may be longer than
 //                 any clustering)
-//   [aggregates]  u8 level, plus 64 to ask for expiry times (FEATURE_LEVEL.sqlViews); only with slices
+//   [aggregates]  u8 level, plus 64 to ask for expiry times; only with slices
 //   [omissions]   if bytes remain: u8 1 (hidden entries), or u8 2 (collections), u16 count, u16 column × count.
-//                 Sent only once every member has the feature level (allowed-omissions.ts)
+//                 See allowed-omissions.ts
 //
 // A batch of lookups has the flags 32 and 128, which no single command combines. They are followed only by each lookup's
 // u32 size and its complete encoding.

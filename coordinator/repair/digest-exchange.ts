@@ -7,15 +7,15 @@
 //   Flag SLOW asks for a throttled scan. A request for 0 leaves asks only for the write count, and may be followed by a
 //   step of the repair's proof (proof-steps.ts).
 //   Flag ROW_HASHES adds a u32 seed, and asks for digests of row hashes, which the replica keeps (row-exchange.ts). Flag
-//   INCREMENTAL then adds the i64 timestamp from which data is hashed. Both need FEATURE_LEVEL.largeClusters.
-//   Flag PROVEN lets the replica rely on its purge proof up to the cut. Releases before 0.7.0 ignore it.
+//   INCREMENTAL then adds the i64 timestamp from which data is hashed.
+//   Flag PROVEN lets the replica rely on its purge proof up to the cut.
 //
 // VERB.repairDigestAnswer, the response, with the same request id:
 //   u8 status (STATUS); the other fields follow only if it is `digests`
 //   u32 random id of the replica's process, u32 its count of writes to the range when it began
 //   with flag HAS_PROOF: the answer to the step (proof-steps.ts). Without it, the proof is void on this replica.
 //   for each non-empty leaf: u16 leaf, 16 bytes digest, u32 rows, u32 bytes (capped at the u32 maximum)
-//   Flag FULL means that the replica cannot store writes. Releases before 0.8.0 neither set nor read it.
+//   Flag FULL means that the replica cannot store writes.
 //   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's. It
 //   is set only in responses to requests for 0 leaves.
 //
@@ -23,8 +23,7 @@
 // been purged on any of them, so the digests leave it out (data/store/range-digest.ts). That works only while no replica's
 // clock is more than CLOCK_ERROR_SECONDS past `now`; a replica that finishes later responds with `late`.
 //
-// The transport's handshake fixes the version. This is version 1. Earlier releases do not respond, so a repair that
-// includes one fails.
+// The transport's handshake fixes the version. This is version 1.
 import { ByteReader } from "../../data/support/bytes.ts"
 import type { InternalSizes } from "../../data/support/internal-sizes.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/store/range-digest.ts"

@@ -1,10 +1,10 @@
 // A replica's side of the steps of a repair's proof (repair-proofs.ts), and their encoding. A step follows a request for
-// 0 leaves (digest-exchange.ts), and is sent only when every member has FEATURE_LEVEL.purgeProof. Big-endian.
+// 0 leaves (digest-exchange.ts). Big-endian.
 //
 //   step     u8 PROOF_STEP, u32 the repair's id, u32 the epoch of the range's owners, u32 limit (seconds)
 //   answer   u32 the range's bound (seconds, or 0), u32 limit (seconds)
 //
-// The answer to `confirm` has the new bound. Releases before FEATURE_LEVEL.largeClusters send the previous one.
+// The answer to `confirm` has the new bound.
 //
 // A limit is the time of the oldest unfinished conditional update, or the u32 maximum. That update may still be written,
 // so the proof must not cover the tombstones that came after it. A replica that cannot store writes also limits the proof

@@ -1,5 +1,5 @@
 // The requests that narrow a repair down to single rows, and a replica's side of them. Each is an optimization: if one
-// fails, the repair reads more. They are sent only when every member has FEATURE_LEVEL.largeClusters. Big-endian.
+// fails, the repair reads more. Big-endian.
 //
 // VERB.repairRows is a u8 REQUEST and its fields. VERB.repairRowsAnswer has the flag NONE, or the response.
 //
@@ -8,7 +8,7 @@
 //   places   selection, ascending u32 rows            the places (data/store/row-hashes.ts) of the first one or more
 //   open     u32 table, u32 id, i64 start, i64 end    the baseline, if any: 16 bytes repairs, i64 timestamp
 //   confirm  u32 table, u32 id                        NONE
-//   current  as for open, with the id 0               as for open; needs FEATURE_LEVEL.repairingWaits
+//   current  as for open, with the id 0               as for open
 //
 // A selection is the u32 seed of a scan (digest-exchange.ts), a u16 count, and that many u16 leaves. Rows are numbered
 // through those leaves. The transport's handshake fixes the version. This is version 1.

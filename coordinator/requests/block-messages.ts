@@ -1,12 +1,12 @@
-// The payloads of VERB.blocks and VERB.blocksAnswer, with which a node streams SSTable blocks (data/store/block-stream.ts). They
-// need FEATURE_LEVEL.largeClusters. Big-endian. The envelope's flags give the kind of request, or the outcome.
+// The payloads of VERB.blocks and VERB.blocksAnswer, with which a node streams SSTable blocks (data/store/block-stream.ts).
+// Big-endian. The envelope's flags give the kind of request, or the outcome.
 //
 //   open     u32 table, the range, u8 SSTable format, u8 1 for the first source, u8 1 to flush first
 //            response: u32 segment, the range, and for each slice: u32 blocks, u32 rows, u32 size, the dictionary
 //   read     u32 segment, u32 slice, u32 first block
 //            response: for each block: u32 size, the stored block
 //   close    u32 segment. It has no response.
-//   repairs  u32 segment. It needs FEATURE_LEVEL.streamBaselines.
+//   repairs  u32 segment.
 //            response: u32 slices, the i64 highest timestamp of each, and the baseline, if any (data/store/repair-baseline.ts)
 import type { FileSlice, OutgoingSegment, RepairState } from "../../data/store/block-stream.ts"
 import type { ByteReader, ByteWriter } from "../../data/support/bytes.ts"

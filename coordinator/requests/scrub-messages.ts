@@ -16,7 +16,7 @@
 //   findings    JSON                                        JSON (jobs/view-jobs.ts)
 //   written     JSON                                        JSON (jobs/refresh-marks.ts); so is writtenTokens
 //   pressure    f32: the sender's level (pressure.ts)       empty
-//               then u32 table, f32 level (feature level 5)
+//               then u32 table, f32 level
 //   dirty       JSON (dirty-scrubs.ts)                      "open", "done" or "failed"
 //   locate      JSON (entry-locator.ts)                     keys of view entries
 //   fence       empty                                       f64: the node's clock in microseconds (dirty-scrubs.ts)
@@ -25,10 +25,10 @@
 //   stageWait   JSON                                        JSON (stages/stages.ts)
 //   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
 //   delivered   JSON                                        JSON (waits/delivery-step.ts)
-//   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
-//   omittedRows JSON (omission-reports.ts; feature level 9) empty
-//   stalls      JSON (jobs/view-stalls.ts; feature level 9) null as JSON
-//   operations  JSON (node/operations; feature level 10)    JSON; so is cancelOperation
+//   dirtyRound  JSON (dirty-scrubs.ts)                      "open", "done" or "failed"
+//   omittedRows JSON (omission-reports.ts)                  empty
+//   stalls      JSON (jobs/view-stalls.ts)                  null as JSON
+//   operations  JSON (node/operations)                      JSON; so is cancelOperation
 //   transfer    see backfill/transfer-messages.ts
 //   buildLeaves see backfill/leaf-comparison.ts
 //   digest...   see scrub/digest-protocol.ts

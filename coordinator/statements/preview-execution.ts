@@ -5,7 +5,7 @@
 //   8 bytes   random
 //   the rest  the state of the SELECT that reads the result
 //
-// The first 16 bytes name the workspace. Before 0.7.0, all of them were random. Masks need no sealing, because a client
+// The first 16 bytes name the workspace. Masks need no sealing, because a client
 // that is subject to them cannot run a query that has masked values in a key.
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName, orRefusal } from "../../cql/errors.ts"
 import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"

@@ -12,9 +12,6 @@
 //   u32  number       starts at random; each further notice adds 1
 //   u32  sequence     of the last request that the replica has applied
 //   u32  count, and the u32 id of each target that changed since the previous notice
-//
-// Versions: sent only when every member has FEATURE_LEVEL.sqlViews. Releases of that level neither send nor read the
-// slices, which is safe because they then report every write to the partition.
 import { type ByteReader, type ByteWriter, unpooledCopy } from "../../data/support/bytes.ts"
 import type { TableId } from "../../data/schema/schema.ts"
 import type { Token } from "../../data/ring/topology.ts"

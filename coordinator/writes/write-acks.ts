@@ -3,8 +3,6 @@
 //
 //   u32  request id   omitted for the first, whose id is in the envelope
 //   u64  digest       only if the envelope's flags are 1: the digest of its rows (row-settlement.ts), or 0 for none
-//
-// Digests require FEATURE_LEVEL.settledRows.
 import { readUint32 } from "../../data/support/bytes.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"

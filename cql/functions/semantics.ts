@@ -18,9 +18,9 @@ export interface SemanticRules {
   readonly keepsFaults?: boolean | undefined
   /** If present, collects the names of the functions that would have such a fault. */
   readonly corrections?: Set<string> | undefined
-  /** True for the expressions that release 0.4.0 stored, which keep that release's results under 'sql'. */
+  /** True for the expressions that are stored without `isRevised`, which keep their unrevised results under 'sql'. */
   readonly isUnrevised?: boolean | undefined
-  /** True for the expressions that were stored before release 0.6.0, in whose arrays and rows -0.0 is less than 0.0. */
+  /** True for the expressions that are stored without `equatesZeros`, in whose arrays and rows -0.0 is less than 0.0. */
   readonly keepsZerosApart?: boolean | undefined
   /** If present, collects the names of the constructs that release 0.4.0 lacks, or computes differently. */
   readonly revisions?: Set<string> | undefined

@@ -37,7 +37,7 @@ export function parseSelectWhere(stream: TokenStream): Relation[] {
 
 /**
  * Lists the relations in the stored WHERE clause of a view without SQL. Each begins with its column. Their values are not
- * parsed, because earlier releases stored a few in a form that does not parse.
+ * parsed, because a few are stored in a form that does not parse.
  */
 export function storedRelations(whereClause: string): { column: Token; isNotNull: boolean }[] {
   const { list } = tokenize(whereClause, true)

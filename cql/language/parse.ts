@@ -108,8 +108,8 @@ function parseQualified(stream: TokenStream, table: TableName, acceptsSql: Accep
 }
 
 /**
- * Parses a statement generated from the stored schema. Skips the tree depth check, because earlier releases accepted
- * and stored deeper statements.
+ * Parses a statement generated from the stored schema. Skips the tree depth check, because stored statements may be
+ * deeper than the limit.
  */
 export function parseStored(text: string): Statement {
   return parseCqlOrSql(text, parseWhole)

@@ -34,7 +34,7 @@ export function compileComputed(
   if (!named.some((table) => isExtendedView(table, schema))) return matched
   if (parsed instanceof RequestError) throw parsed
   const match = matched && ((matched.plan.kind === "explain" ? matched.plan.explained : matched.plan) as SelectPlan)
-  // A view that got the option in an earlier release has always decided what the query means.
+  // A view that has the option without `rewriteOrder` always decides what the query means.
   const isReleased = match !== null && rewriteOrderOf(match.table) === 0
   const deciding = isReleased ? [...named, match.table] : named
   const semantics = deciding.some((table) => table.semantics === "sql") ? "sql" : "cql"

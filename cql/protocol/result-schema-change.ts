@@ -23,7 +23,7 @@ export function writeSchemaChange(out: ByteWriter, version: number, event: Schem
   writeString(out, event.change)
   writeString(out, event.target)
   writeString(out, event.keyspace)
-  // A signature, or a name that an older release accepted, may be too long for a [string]. It is then truncated, and
+  // A signature, or a name in a stored schema, may be too long for a [string]. It is then truncated, and
   // drivers miss one schema refresh.
   if (event.target !== "KEYSPACE") writeMessage(out, event.name)
   if (isFunction) writeMessageList(out, event.argumentTypes ?? [])

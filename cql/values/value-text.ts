@@ -219,7 +219,7 @@ export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): 
       return `{${type.fields.map((field, index) => `${jsonName(field.name)}: ${jsonText(field.type, parts[index] ?? null, isExact)}`).join(", ")}}`
     }
     case "vector":
-      // Data written by earlier releases may contain empty vectors.
+      // Stored data may contain empty vectors.
       return bytes.length === 0
         ? "null"
         : `[${unpackVector(type.element, bytes)

@@ -27,7 +27,7 @@ export interface DraftInput {
   readonly newUuid: () => string
   /** Set to store every key that can be null in a stage. */
   readonly stagesNullKeys?: true
-  /** Set to leave 0.0 and -0.0 two keys, as releases before 0.6.0 do (rewrite/equal-terms.ts). */
+  /** Set to leave 0.0 and -0.0 two keys, as in a view without a stamp (rewrite/equal-terms.ts). */
   readonly keepsEqualKeysApart?: true
   /** Set when an index of this view is compiled. */
   readonly indexed?: TableId

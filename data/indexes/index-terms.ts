@@ -41,7 +41,7 @@ type TermVisitor = (term: Uint8Array, cell: Cell | null) => void
 const NO_BYTES = Buffer.alloc(0)
 /**
  * Added to the log segment number to form the high half of a timestamp. The result exceeds real cell timestamps, which
- * earlier releases used for all entries.
+ * stored entries may have.
  */
 const LOG_TIME_HIGH = 1 << 30
 

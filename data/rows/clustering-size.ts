@@ -3,14 +3,10 @@
 //
 //   in the header of an item                   u24 at offset 5
 //   elsewhere, in front of the clustering      u16 size; or u16 1, then u32 size (no clustering is one byte long)
-//
-// Releases below the feature level (cluster-wide compatibility level) `viewRules` read only a u16: at offset 6, or in
-// front of the clustering. That is correct for sizes up to 65,535, so longer clusterings are rejected while a node of
-// such a release is in the cluster.
 import { type ByteReader, type ByteWriter, readUint16, readUint32, writeUint16 } from "../support/bytes.ts"
 
 /** The longest encoded clustering that every release can read. */
-export const MAX_SHORT_CLUSTERING = 0xffff
+const MAX_SHORT_CLUSTERING = 0xffff
 const ESCAPE = 1
 
 /** Reads the clustering size from an item header. REQUIRES: `at` is the start of an item. */

@@ -48,7 +48,7 @@ export interface ColumnDescriptor {
   readonly computed?: Computation
   /** Set on a partition key column of a result table that holds key forms, and that views therefore compare by value. */
   readonly isKeyForm?: true
-  /** Set on a clustering column of a result table in which 1.5 and 1.50 are two rows, as they are in its view. Since 0.6.0. */
+  /** Set on a clustering column of a result table in which 1.5 and 1.50 are two rows, as they are in its view. */
   readonly isApart?: true
 }
 
@@ -71,7 +71,7 @@ export interface Revision {
    * it the construct has its earlier result.
    */
   readonly isRevised?: true
-  /** Set since release 0.6.0 if they compare floating-point numbers within arrays or rows. Without it -0.0 is less than 0.0 there. */
+  /** Set if they compare floating-point numbers within arrays or rows. Without it -0.0 is less than 0.0 there. */
   readonly equatesZeros?: true
   /** The rules of the time zones that they name, by name in lower case (cql/functions/time/zone-rules.ts). */
   readonly zones?: Readonly<Record<string, string>>
@@ -98,11 +98,11 @@ export interface ComputedColumn extends Computation {
   readonly id: ColumnId
   readonly type: CqlType
   /**
-   * Set if it calls a function whose faults views have corrected since release 0.3.0, such as round(). Without it the
+   * Set if it calls a function whose faults views correct, such as round(). Without it the
    * function has its earlier results, under which rows are stored.
    */
   readonly isCorrected?: true
-  /** Set since release 0.6.0 if it may read JSON. It then fails beyond the limit of cql/functions/json/row-work.ts. */
+  /** Set if it may read JSON. It then fails beyond the limit of cql/functions/json/row-work.ts. */
   readonly isBounded?: true
 }
 

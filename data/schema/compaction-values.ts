@@ -1,5 +1,5 @@
 // Parses the values of compaction sub-options, with Cassandra's error messages. Several parsers differ only in their
-// message. Unlike Java's, integers have no upper limit, because earlier releases accepted and stored any.
+// message. Unlike Java's, integers have no upper limit, because a stored schema may have any.
 import { parseJavaInteger } from "../support/java-integer.ts"
 
 /** A table's `compaction` option has a value that cannot be used. */

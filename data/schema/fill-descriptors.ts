@@ -25,7 +25,7 @@ export interface FillBucket {
   /** The user's table and the column that hold the times. */
   readonly source: TableId
   readonly column: ColumnId
-  /** Set if that column is an int or a bigint that counts from 1970: its units in a second. It needs feature level 12. */
+  /** Set if that column is an int or a bigint that counts from 1970: its units in a second. */
   readonly perSecond?: number
 }
 
@@ -46,7 +46,7 @@ export interface FillRecord {
   /** In the buckets before `beforeMs`, the rows that were written before `sinceMicros` are not the view's, and it deletes none. */
   readonly kept: { readonly beforeMs: number; readonly sinceMicros: number }
   readonly listed: readonly ListedInterval[]
-  /** Absent until every member has feature level 12. */
+  /** A stored record may lack it, until the leader revises the record. */
   readonly sources?: FillSources
   /** The time of the backup that the record comes from, until a view has listed the time since. */
   readonly backupMs?: number

@@ -97,15 +97,15 @@ export interface TableDescriptor {
   readonly name: string
   readonly columns: readonly ColumnDescriptor[]
   readonly nextColumnId: ColumnId
-  /** The columns in the order of CREATE TABLE. Absent for views, and for the tables of releases before 0.5.0. */
+  /** The columns in the order of CREATE TABLE. Absent for views. A stored table may lack it too. */
   readonly declaredOrder?: readonly ColumnId[]
   readonly droppedColumns: readonly DroppedColumn[]
   readonly options: TableOptions
   /** The view definition if this table is a materialized view, and null otherwise. */
   readonly view: ViewDescriptor | null
   /**
-   * The feature level of the node that compiled this view or result table. No node below it may be a member. It is absent
-   * from views of Cassandra's own kind, and from those that releases before 0.6.0 compiled.
+   * The feature level of the node that compiled this view or result table. This stamp is absent
+   * from views of Cassandra's own kind. Other stored views may lack it too, and then keep their earlier plan.
    */
   readonly featureLevel?: number
   /** Set beside `featureLevel` on a copy or an index of a view without one. It is read by the rules of that view's release. */

@@ -142,7 +142,7 @@ export interface ViewDescriptor extends Revision {
    * earlier rules (cql/views/stored/rules.ts).
    */
   readonly rules?: 2
-  /** Set if releases below FEATURE_LEVEL.sqlViews could misread the view (coordinator/cluster/required-release.ts). */
+  /** Set if the view uses SQL beyond CQL. It decides how the view's stored texts are read. */
   readonly needsSqlViews?: true
   /**
    * Set if the view applies an operator or cast to types for which release 0.3.0 lacks it, as in `closed - opened`. Its
@@ -336,7 +336,7 @@ export interface ViewGroups {
   readonly having?: string
   /** Set if the view has no GROUP BY. Its partition key is then a constant, and all rows form one group. */
   readonly isWhole?: true
-  /** Set if lower() and upper() are native. In views of earlier releases, user-defined ones come first. */
+  /** Set if lower() and upper() are native. Without it, user-defined ones come first. */
   readonly callsNative?: true
   /** Set if the view has a sum or average of durations. Its presence excludes the releases that lack them. */
   readonly sumsDurations?: true

@@ -43,7 +43,7 @@ export interface RangeDigestSpec {
   readonly leaves: readonly TokenRange[]
   /** The cutoff, in seconds since 1970. Data that was deleted or expired before it is excluded. */
   readonly cut: number
-  /** If set, the digests are made of row hashes (row-hashes.ts). Releases before feature level 7 cannot do that. */
+  /** If set, the digests are made of row hashes (row-hashes.ts). */
   readonly hashing?: RowHashing | undefined
 }
 

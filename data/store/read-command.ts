@@ -98,7 +98,7 @@ export interface ReadCommand extends ReadClauses {
    * see coordinator/views/aggregates/spans.ts.
    */
   readonly aggregateLevel?: number | undefined
-  /** Asks for the time until which each partial aggregate holds. It needs FEATURE_LEVEL.sqlViews. */
+  /** Asks for the time until which each partial aggregate holds. */
   readonly wantsExpiry?: boolean | undefined
   /**
    * If set, only one page is read: each replica stops after examining about this many bytes, and `RowSink.cut` receives

@@ -1,4 +1,4 @@
-// JSON objects with a checksum in their last property. Older releases ignore that property, and wrote none.
+// JSON objects with a checksum in their last property. A stored object may lack that property.
 import { md5 } from "../../runtime/pure.ts"
 
 export function withChecksum<Value extends object>(value: Value): Value & { checksum: string } {

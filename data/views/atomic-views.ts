@@ -57,12 +57,12 @@ export function hasPartitionLocks(view: TableDescriptor): boolean {
   return view.lockedSinceMicros !== undefined || isAlwaysLocked(view)
 }
 
-/** The writers of every release lock these views. They lock any other once a transaction has asked to read it. */
+/** Writers always lock these views. They lock any other once a transaction has asked to read it. */
 export function isAlwaysLocked(view: TableDescriptor): boolean {
   return isSynchronous(view) && hasPlainEntries(view) && VERSION_NAME.test(view.name)
 }
 
-/** Whether the view only re-keys, filters or aggregates one table. No other is atomic below feature level 10. */
+/** Whether the view only re-keys, filters or aggregates one table. */
 export function hasPlainEntries({ view, unstored }: TableDescriptor): boolean {
   if (view === null || hasParts(view)) return false
   return (unstored ?? view.union ?? view.ranking ?? view.unnest ?? view.isStaged ?? view.partOf) === undefined

@@ -8,7 +8,7 @@ export interface ListedInterval {
 }
 
 /**
- * "lost": readings were truncated, or came after a restored backup. It needs feature level 12. "behind": the buckets closed
+ * "lost": readings were truncated, or came after a restored backup. "behind": the buckets closed
  * while the view was behind. "unverified": they were computed when readings may have been gone. The first takes precedence.
  */
 const CAUSES = ["lost", "behind", "unverified"] as const

@@ -16,7 +16,7 @@ export function withDefaultSemantics(schema: SchemaDescriptor, semantics: ViewSe
   return semantics === "sql" ? { ...rest, viewSemantics: semantics } : rest
 }
 
-/** Whether release 0.6.0 or a later one compiled the view. Those before it recorded no feature level. */
+/** Whether the view has a stamp (`featureLevel`), and has not kept the plan of a view without one. */
 export function hasCurrentPlan({ view, featureLevel, hasEarlierPlan }: TableDescriptor): boolean {
   return view !== null && featureLevel !== undefined && hasEarlierPlan !== true
 }

@@ -68,7 +68,7 @@ const STORAGE: Readonly<Record<string, Convert>> = {
     const [first, ...others] = [value].flat().map((each) => textOf(each, `each of ${setting}`))
     if (first === undefined) return []
     if (others.length > 0) warn(`${setting}: using only the first directory, and not ${others.join(", ")}`)
-    // A node from before 0.7.0 lives in the parent of `data` (cli/options/data-volume.ts).
+    // An existing node may live in the parent of `data` (cli/options/data-volume.ts).
     const parent = first.replace(/(?<=.)\/data\/?$/, "")
     return parent === first ? ["--data", first] : ["--data", parent, "--data-volume", "named"]
   },

@@ -1,7 +1,7 @@
 // The sizes of a table's partitions on this node, from the statistics of its SSTables: for system.top_partitions,
 // system_views.max_partition_size, and nodetool's tablestats and tablehistograms.
 //
-// Drawbacks: memtables and the files of older releases do not count, and overwritten rows count until they are compacted.
+// Drawbacks: memtables and files without `partitionSizes` do not count, and overwritten rows count until they are compacted.
 // The percentiles count each file's part of a partition separately.
 import { partitionKeyText } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { maxOf, minOf } from "../../data/support/arrays.ts"

@@ -61,7 +61,7 @@ function* goalsOf(
 }
 
 /**
- * Releases before 0.7.0 grouped files by other rules, and may have left more in a level than it should have. So that an
+ * Files with a stored level were grouped by other rules, so a level may have more of them than it should. So that an
  * upgrade does not rewrite them, they are merged when new data reaches their level, or at twice the threshold.
  */
 function thresholdOf(sstables: readonly SSTableInfo[], threshold: number, { stepBytes }: CompactionOptions): number {

@@ -15,7 +15,7 @@ import { type Disk, DiskError, type DiskLock, readWhole, syncDirectory, syncFile
 import type { TableId } from "../../data/schema/schema.ts"
 import { DataDirectoryError } from "./errors.ts"
 
-/** Incremented when an older release could misread the directory. */
+/** Incremented when the previous release could misread the directory. */
 export const DIRECTORY_FORMAT = 1
 
 /** Either of these shows that a directory has a store. */

@@ -2,7 +2,7 @@
 // (number-record.ts) of a ManifestProgress, which is overwritten after each change.
 //
 // INVARIANT: the witness describes a manifest that was durable. It needs no sync, because a crash can only leave it
-// behind. Release 0.5.0 keeps both it and the manifest's sequence number, and earlier ones remove its folder.
+// behind.
 //
 // A manifest may be put back together with this witness, so the one outside the store (store-witness.ts) counts too.
 import { attemptOnDisk } from "../../runtime/disk.ts"
@@ -26,8 +26,8 @@ export class ManifestWitness {
   }
 
   /**
-   * Whether the manifest is an older copy. One from before 0.6.0, whose sequence number is 0, may instead have been
-   * restored with the whole directory and used by that release, which has then removed the newer SSTables.
+   * Whether the manifest is an older copy. One without `origin`, whose sequence number is 0, may instead have been
+   * restored with the whole directory and used by the release that wrote it, which has then removed the newer SSTables.
    */
   isAheadOf(sequence: number, nextNumber: number): boolean {
     if (sequence >= this.found.sequence) return false

@@ -54,9 +54,9 @@ export interface FileRecord {
 /** The manifest's entry for one SSTable. Serialized as JSON; property names are part of the format. */
 export interface ManifestSSTable {
   readonly number: number
-  /** Absent before 0.6.0. Release 0.5.0 may copy it to the entry of another file, whose number then differs. */
+  /** A stored entry may lack it, or hold the record of another file, whose number then differs. */
   readonly file?: FileRecord
-  /** The lowest level that a release before 0.7.0 gave any of its data under leveled compaction. New data has 0. */
+  /** The lowest level that is stored for any of its data, from leveled compaction. New data has 0. */
   readonly level: number
   /** When the SSTable's last write had arrived, in Unix seconds on this node's clock. */
   readonly arrivedBy: number
@@ -102,7 +102,7 @@ export interface ManifestTable {
    * first change of the table, so they never become stale.
    */
   readonly baselines?: readonly StoredBaseline[]
-  /** The digest of the table's summary (tables/summary-file.ts). Older releases drop it like the baselines. */
+  /** The digest of the table's summary (tables/summary-file.ts). */
   readonly summary?: string
   /** Present while the table has incomplete ranges. */
   readonly damage?: ManifestDamage
@@ -136,7 +136,7 @@ export interface ManifestState {
 interface StoredState extends ManifestState {
   /** Present if there is a base file. Its tables are included, except those listed here again or in `gone`. */
   readonly base?: { readonly gone: readonly TableId[] }
-  /** Absent before 0.6.0. Release 0.5.0 keeps it unchanged. */
+  /** A stored manifest may lack it. */
   readonly origin?: Origin
 }
 

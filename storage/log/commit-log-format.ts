@@ -3,7 +3,7 @@
 //   segment header
 //   0       u32  magic           "BLVs"
 //   4       u8   version         2
-//   5       u24  owner           a hash of the node's host id; 0 before 0.6.0, whose releases ignore it
+//   5       u24  owner           a hash of the node's host id, or 0 if none is recorded
 //   8       u32  segment         increases over the lifetime of the data directory
 //   12      u32  generation      taken from the clock when the log was opened
 //   16      u32  previous        the previous segment written by this process, or 0

@@ -1,9 +1,8 @@
 // Remembers, outside the commit log's directory, which segments have synced records that are still needed. A start that
 // misses one of them knows that data is lost, while the log of a drained node may be removed.
 //
-// Each such segment has a file, named by its number. The folder lies among those of the tables, where releases
-// before 0.5.0 remove it as an orphan, so it is never out of date after a downgrade. Release 0.5.0 leaves the file
-// empty, and ignores its content. Other content than the following says only that the segment exists:
+// Each such segment has a file, named by its number. The folder lies among those of the tables. A file that is empty, or
+// has other content than the following, says only that the segment exists:
 //
 //   0   u32  generation    see commit-log-format.ts
 //   4   u32  syncedBytes   the segment's chunks were durable up to here

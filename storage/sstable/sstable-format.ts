@@ -102,7 +102,7 @@ export interface SSTableStatistics {
   /**
    * The number of things that are not tombstones and never expire: cells, row markers, and rows in the simple encoding,
    * which count once each. If it is 0, the whole file eventually becomes purgeable. The witness and the interval of a view
-   * entry do not count, except in files of releases before 0.8.0.
+   * entry do not count, but a stored file may have counted them.
    */
   readonly lasting: number
   readonly minTimestamp: string
@@ -129,7 +129,7 @@ export interface SSTableStatistics {
   readonly onlyRows: boolean
   /**
    * Filter blocks in base64 (head-filters.ts): of the partitions with a partition deletion or range tombstone, and of
-   * those with a static row. Null stands for no partition. Absent with `onlyRows`, and before 0.7.0.
+   * those with a static row. Null stands for no partition. Absent with `onlyRows`. Other files may lack it too.
    */
   readonly heads?: { readonly deletions: string | null; readonly statics: string | null }
   /**
@@ -138,9 +138,9 @@ export interface SSTableStatistics {
    */
   readonly minClustering: string | null
   readonly maxClustering: string | null
-  /** Absent before 0.8.0. */
+  /** A stored file may lack it. */
   readonly partitionSizes?: PartitionSizes
-  /** A hash of the CRCs of all blocks, so that different files have different statistics. Absent before 0.6.0. */
+  /** A hash of the CRCs of all blocks, so that different files have different statistics. A stored file may lack it. */
   readonly checksum?: string
 }
 

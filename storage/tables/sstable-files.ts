@@ -199,7 +199,7 @@ function changeTable(
   }
 }
 
-/** Completes an entry that an earlier release has written. */
+/** Completes an entry that lacks the record of its file. */
 function withFileRecord(entry: ManifestSSTable, { sstables }: TableStore): ManifestSSTable {
   if (entry.file?.number === entry.number) return entry
   const sstable = sstables.find(({ number }) => number === entry.number)

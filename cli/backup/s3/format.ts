@@ -6,7 +6,7 @@
 //   backups/ID/finished.json     the key of each chunk, in the same order; written once all are stored and verified
 //   backups/ID/failed.json       the reason why the backup will not be resumed; finished.json takes precedence
 //   deleting/RANDOM.json         the keys of chunks that a prune may delete at any time (prune.ts)
-//   holds/ID.HOST-ID.json        the id and chunks of a backup that is being restored (holds.ts); unknown to 0.4.0
+//   holds/ID.HOST-ID.json        the id and chunks of a backup that is being restored (holds.ts)
 //
 // ID is an eight-digit sequence number and a random suffix. Each record is {format, sha256, body}, where `sha256` covers
 // the JSON text of `body`. Objects with other names are ignored.

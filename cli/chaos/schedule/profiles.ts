@@ -91,7 +91,7 @@ export function generateSchedule(profile: Profile, seed: number, nodes: number, 
     let ruleSeed = seed * 10
     let index = 0
     for (const step of stepsOf(profile, new SimulatedRandom(seed), nodes)) {
-      // It draws nothing, so that a seed keeps the faults that it had in earlier releases.
+      // It draws nothing, so that a seed gives the same other faults with or without it.
       const lag = profile === "all" && index++ % 2 === 0 ? [VIEW_LAG] : []
       const steered = effect === undefined ? [] : [`reply ${effect} --suspect --rate 30% --seed ${ruleSeed++}`]
       yield { ...step, faults: [...step.faults, ...lag, ...steered] }

@@ -14,8 +14,6 @@
 // The position is the last group that the page covers. Without it, the page covers the rest of the requested interval.
 // A covered group without a record has no visible entries. An empty group has a record while an expiry is pending.
 //
-// Versions: requested only when all members have FEATURE_LEVEL.readShortcuts.
-//
 // Drawback: every replica sends its results, although the coordinator uses those of only one.
 import { readCount, writeCount } from "../../../cql/functions/accumulators.ts"
 import type { AggregateResult, GroupAggregates } from "../../../cql/select/run/view-aggregates.ts"

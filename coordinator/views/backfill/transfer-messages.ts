@@ -1,4 +1,4 @@
-// The requests by which a build sends a file to a view replica (SCRUB_REQUEST.transfer; feature level 11). A request is a
+// The requests by which a build sends a file to a view replica (SCRUB_REQUEST.transfer). A request is a
 // u32 size, a head in JSON, and parts that each follow their u32 size. The response is JSON. Property names are part of
 // the format.
 //

@@ -33,7 +33,7 @@ export function withCurrentSources(
   const endMs = bucketsOf(view).endOf(nowMs)
   const isOther = readsOtherRows(before, view, schema)
   const isLost = hasLostSource(before, schema) || (before.version === "" && isOther)
-  // The rows that exist keep the TTL with which they were written. An older release has not recorded it.
+  // The rows that exist keep the TTL with which they were written. A record without `sources` does not tell it.
   const isLonger =
     before.sources === undefined ||
     (reachSecondsOf(view, schema) ?? Infinity) > (before.sources.reachSeconds ?? Infinity)

@@ -84,7 +84,7 @@ interface TokenSource {
 /** The position that a task has reached. Serialized as JSON in checkpoints; property names are part of the format. */
 interface TaskPosition extends RangePosition {
   readonly ringEpoch: Epoch
-  /** The views that the steps belong to, which change with the indexes. Older releases omit it. */
+  /** The views that the steps belong to, which change with the indexes. A checkpoint may lack it. */
   readonly names?: string
   /** The indexes of the steps to repeat in the next round. */
   again: readonly number[]

@@ -1,5 +1,5 @@
-// A pure function that picks the next step in rebuilding views that an older release defined under outdated rules
-// (CHANGELOG.md, "View rebuilds"). A rebuild fills a hidden copy of the view, the successor, and then switches to
+// A pure function that picks the next step in rebuilding views that are stored with outdated rules
+// (cql/views/stored/rules.ts). A rebuild fills a hidden copy of the view, the successor, and then switches to
 // it. The old view is kept for a while as the predecessor, for paged reads that began before the switch.
 //
 //   the view                 its copies                            step

@@ -97,12 +97,12 @@ interface SavedView {
   readonly dirty: string
   readonly untold: string
   readonly ownersSince: Epoch
-  /** Absent if nothing has moved. Older releases ignore these two, so `dirty` then has all buckets. */
+  /** Absent if nothing has moved. With these two, `dirty` has all buckets. */
   readonly moved?: string
   readonly marked?: string
-  /** Absent if the view is clean or any replica may lack writes, and in files of older releases. */
+  /** Absent if the view is clean or any replica may lack writes. */
   readonly lacking?: readonly number[]
-  /** Pairs of a consistency level's protocol code and its buckets. Absent if empty, and in files of older releases. */
+  /** Pairs of a consistency level's protocol code and its buckets. Absent if none is recorded. */
   readonly unmet?: readonly (readonly [Consistency, string])[]
 }
 

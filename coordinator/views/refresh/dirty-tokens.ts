@@ -16,7 +16,7 @@ const MAX_LOW = 0xffffffff
 /** Serialized as JSON; property names are part of the format. */
 export interface SentTokens {
   readonly buckets: string
-  /** Pairs of a bucket and its listed tokens. It requires the feature level `largeClusters`. */
+  /** Pairs of a bucket and its listed tokens. */
   readonly tokens?: readonly (readonly [number, readonly number[]])[]
 }
 

@@ -1,5 +1,5 @@
-// The messages of a digest comparison (view-digests.ts). They are sent only when every member has
-// FEATURE_LEVEL.largeClusters. The types here are serialized as JSON; property names are part of the format.
+// The messages of a digest comparison (view-digests.ts).
+// The types here are serialized as JSON; property names are part of the format.
 //
 //   SCRUB_REQUEST   from, to                     request                              response
 //   digestsWanted   an owner, the coordinator    WantRequest                          WantResponse
@@ -47,7 +47,7 @@ export interface ComparisonSpec {
   readonly ofView: string
   readonly depth: number
   readonly cutSeconds: number
-  /** Set if the comparison ignores passing entries (passing-entries.ts). Releases before 0.7.0 hash them anyway. */
+  /** Set if the comparison ignores passing entries (passing-entries.ts). */
   readonly startMicros?: number
 }
 

@@ -10,7 +10,7 @@ import type { ViewSemantics } from "../../../data/schema/view-descriptor.ts"
 import { hasCurrentPlan, isTolerant } from "../../../data/views/view-semantics.ts"
 import { sqlError } from "../sql/errors.ts"
 
-/** The semantics decide the error. Null is for the views of earlier releases, which have no limit. */
+/** The semantics decide the error. Null is for expressions without `isBounded`, which have no limit. */
 export type WorkLimit = ViewSemantics | null
 
 export interface KnownDocument {

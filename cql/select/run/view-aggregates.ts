@@ -146,7 +146,7 @@ function typed(operand: Selectable, { type }: ColumnDescriptor): Selectable {
 /** Makes a call resolve to the same function in every query, whichever functions users create later. */
 function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): void {
   if (node.kind !== "function") return
-  // In a view of an earlier release, floor(x) and round(x, digits) are user-defined overloads, and lower(s) may be one.
+  // In a view without `needsSqlViews`, floor(x) and round(x, digits) are user-defined overloads, and lower(s) may be one.
   const mayBeOfUser =
     needsSqlViews !== true && (isViewFunctionCall(node) || (isAddition(node.name) && groups?.callsNative !== true))
   Object.assign(node.name, { view: mayBeOfUser ? "query" : "definition" })
@@ -234,7 +234,7 @@ export function aggregateIndexes(
   return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isSortedCall(node)) ? null : indexes
 }
 
-/** A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row. */
+/** A stored view may have `sum(a) + b`, which needs the b of the group's first row. */
 export function hasBareColumns(view: TableSchema): boolean {
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, groupDepth(view))].map(({ name }) => name))
   return [...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))

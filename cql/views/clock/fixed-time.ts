@@ -1,7 +1,7 @@
 // The timestamp literal 'now' in a view's filter is the time of CREATE. The definition is stored with that time in its
 // place. Otherwise DESCRIBE would print another view, and query rewrite would take a later 'now' for the same time.
 //
-// Releases before 0.7.0 stored the literal. So does a view in which it also serves as text, or is part of a longer one.
+// A stored view may still have the literal. A new view keeps it if it also serves as text, or is part of a longer one.
 import type { KeyspaceDescriptor } from "../../../data/schema/schema.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import { encodeMs } from "../../functions/time-functions.ts"

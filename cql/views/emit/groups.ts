@@ -63,7 +63,7 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
   const additions = expressions
     .flatMap(nodesIn)
     .flatMap((node) => (node.kind === "function" && isAddition(node.name) ? [node.name.name] : []))
-  // Earlier releases would call the user-defined function.
+  // Without the flag, the stored view would call the user-defined function.
   const needsSqlViews = isSqlTyped || additions.some((name) => userFunctions.includes(name))
   const sumsDurations = compiler.aggregates.some(
     ({ function: { name, argumentTypes } }) => /^(sum|avg)\b/.test(name) && argumentTypes.some(isDuration),

@@ -1,4 +1,4 @@
-// Decides whether a new view uses anything that releases below FEATURE_LEVEL.sqlViews lack.
+// Decides whether a new view uses SQL beyond CQL, and so gets the flag `needsSqlViews`.
 import type { Schema, TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
 import { conditionColumn } from "../../../data/entries/view-shape.ts"
 import type { Relation } from "../../language/ast-relations.ts"

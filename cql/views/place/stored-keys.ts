@@ -28,7 +28,7 @@ import type { Store } from "./split.ts"
 
 export interface KeyScope {
   readonly schema: Schema
-  /** False during a rolling upgrade, when a wrapped key needs a stage too. */
+  /** False if a wrapped key needs a stage too. */
   readonly hasNullEntries: boolean
 }
 

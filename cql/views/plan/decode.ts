@@ -149,7 +149,7 @@ function project(input: Operator, { selectors, whereClause }: NonNullable<Writte
 }
 
 /**
- * WHERE is one term, which is parsed on demand. Reads do not need it, and must not depend on it: earlier releases stored
+ * WHERE is one term, which is parsed on demand. Reads do not need it, and must not depend on it: a stored view may have
  * some constants, such as a computed duration of zero, in a form that does not parse.
  */
 function filtered(input: Operator, spelling: string, outputs: readonly Output[]): Operator {

@@ -21,7 +21,7 @@ import { withSpanOf } from "../../language/source-spans.ts"
 import { isKeyByBytes } from "../../../data/schema/key-forms.ts"
 
 export interface EqualityRules {
-  /** False under 'cql', and for a definition that is possible only with the keys of earlier releases. */
+  /** False under 'cql', and for a definition that is possible only if 0.0 and -0.0 are two keys. */
   readonly equatesValues: boolean
 }
 

@@ -75,7 +75,7 @@ export function withSqlNotNull(table: TableDescriptor, base: TableDescriptor): T
   return { ...table, view: { ...view, maintenance: maintenanceOf(table) } }
 }
 
-/** Returns true if the view filters by IS NOT NULL on a non-frozen column. Earlier releases cannot read such a view. */
+/** Returns true if the view filters by IS NOT NULL on a non-frozen column. */
 export function hasNonFrozenFilter(keyspace: KeyspaceDescriptor, { view }: TableDescriptor): boolean {
   const filtered = new Set(view?.filters.map(({ column }) => column))
   const { columns } = tableWithId(keyspace, (view as ViewDescriptor).baseTable)

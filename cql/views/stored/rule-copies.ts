@@ -1,5 +1,5 @@
-// The copies with which a view is brought up to the current rules (rules.ts). Releases from 0.2.0 on take part in such a
-// rebuild, so its copies keep the form that those know: unlike in versions.ts, each part is `partOf` the visible view.
+// The copies with which a view is brought up to the current rules (rules.ts). A stored schema may hold an unfinished
+// rebuild, so the copies keep their form: unlike in versions.ts, each part is `partOf` the visible view.
 import type {
   KeyspaceDescriptor,
   SchemaDescriptor,

@@ -285,7 +285,7 @@ function overSources(computed: ComputedColumn, base: TableSchema): Selectable {
   )
 }
 
-/** An expression that is inherited from a view of an earlier release keeps the results that it has in that view. */
+/** An expression that is inherited from a stored view keeps the results that it has in that view. */
 function asStored(
   node: Selectable,
   { semantics, isRevised, equatesZeros }: Computation,
