@@ -7,7 +7,15 @@ function snapshotThrough(named: string | null): ReturnType<typeof snapshotCluste
     host: "127.0.0.1",
     port: "7199",
     guessedFor: hostId === named ? undefined : [hostId],
-    send: async () => ({ hostId, members: hostIds, tables: [], schema: { keyspaces: [] }, roles: [{ name: hostId }] }),
+    send: async () => ({
+      hostId,
+      members: hostIds,
+      tables: [],
+      damaged: [],
+      format: 11,
+      schema: { keyspaces: [] },
+      roles: [{ name: hostId }],
+    }),
   }))
   return snapshotCluster({ targets, hostIds, isPartial: false }, "tag")
 }

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
-import { ByteReader, ByteWriter } from "../../data/support/bytes.ts"
+import { ByteWriter } from "../../data/support/bytes.ts"
 import { AnnotatingReader } from "../../data/testdata/annotating-reader.ts"
 import { readWatchNotice, readWatchRequest, writeWatchNotice, writeWatchRequest } from "./watch-messages.ts"
 
@@ -28,13 +28,4 @@ test("the messages match their annotated example", () => {
   const file = new URL("testdata/watch-messages.hex", import.meta.url)
   if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(file, reader.dump)
   expect(reader.dump).toBe(readFileSync(file, "utf8"))
-})
-
-test("a request of a release without slices watches the whole partition", () => {
-  const bytes = Buffer.from(
-    "00000002 00000001 00000007 000003e8 01 00000001 00000002 00000000".replaceAll(" ", ""),
-    "hex",
-  )
-  const added = [{ id: 7, table: 1000, token: { high: 1, low: 2 } }]
-  expect(readWatchRequest(new ByteReader(bytes))).toEqual({ sequence: 2, added, removed: [] })
 })

@@ -71,7 +71,7 @@ export function readWatchRequest(reader: ByteReader): WatchRequest {
   }
   const removed = readIds(reader, "removed")
   const slices = new Map<number, Uint8Array>()
-  for (let left = reader.remaining === 0 ? 0 : reader.uint32("narrowed"); left > 0; left--)
+  for (let left = reader.uint32("narrowed"); left > 0; left--)
     slices.set(reader.uint32("id"), unpooledCopy(reader.bytes(reader.uint32("size"), "slices")))
   return { sequence, added: added.map((target) => ({ ...target, slices: slices.get(target.id) })), removed }
 }
