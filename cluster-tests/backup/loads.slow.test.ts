@@ -113,8 +113,8 @@ test.each([false, true])("an interrupted load continues, unless the table was tr
   onTestFinished(() => void server.close())
   const admin = { host: "127.0.0.1", port: String(server.address().port) }
   const load = async (id: string): Promise<number> => {
-    const { tables } = (await askNode(admin, "loadbegin", [["id", id]], jsonBody([["ks", "t"]]))) as LoadState
-    return await loadRows({ tables, admin, endpoints: new Map(), progressBytes: 500 }, [source])
+    const { tables, ring } = (await askNode(admin, "loadbegin", [["id", id]], jsonBody([["ks", "t"]]))) as LoadState
+    return await loadRows({ tables, ring, admin, endpoints: new Map([["", admin]]), progressBytes: 500 }, [source])
   }
   await expect(load("first")).rejects.toThrow("interrupted")
   await expect(load("second")).rejects.toThrow("ks.t is being loaded from first")
