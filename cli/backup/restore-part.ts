@@ -1,7 +1,7 @@
 // Restores one keyspace or table of a backup into a running cluster. Roles and other tables are left alone.
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { tableElements } from "../../cql/describe/describe-elements.ts"
-import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
+import { withLatestVersions } from "../../cql/views/stored/versions.ts"
 import { resolveKeyspace } from "../../data/schema/resolve-schema.ts"
 import type { KeyspaceDescriptor, TableId } from "../../data/schema/schema.ts"
 import type { BackupManifest } from "../../node/admin/backup-manifest.ts"
@@ -44,7 +44,7 @@ export function withFilesOf<Manifest extends BackupManifest>(manifest: Manifest,
 /** Tells how to create the views that were not restored. */
 export function omittedViewsWarning({ schema }: BackupManifest, part: Part, ids: readonly TableId[]): string {
   if (ids.length === 0) return ""
-  const keyspace = resolveKeyspace(findKeyspace(withAllViewsCurrent(schema), part.keyspace) as KeyspaceDescriptor)
+  const keyspace = resolveKeyspace(findKeyspace(withLatestVersions(schema), part.keyspace) as KeyspaceDescriptor)
   const views = ids.flatMap((id) => [...keyspace.tables.values()].filter((table) => table.id === id))
   const statements = views
     .flatMap((view) => tableElements(keyspace, view))

@@ -1,8 +1,10 @@
 // Which key of a view is its time bucket, whether the view copies its table's rows, and what users are told of both.
 import { expect, test } from "vitest"
+import { RELEASE } from "../../coordinator/cluster/release.ts"
 import { bucketsOf } from "../../cql/fills/time-buckets.ts"
 import type { FillingView } from "../../data/views/fills.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { holdRecompilation } from "../simulated/previous-release.ts"
 import { FillSession, HOURLY } from "./fill-session.ts"
 
 const DAY_MS = 86_400_000
@@ -185,7 +187,8 @@ test.each([
   expect(await session.totals()).toEqual(["a 0 5"])
 })
 
-test("a view of 0.7.0 that took a day for a month warns, and what it has closed stays listed after its replacement", async () => {
+test("a view of 0.7.0 that took a day for a month warns, and what it has closed stays listed after its rebuild", async () => {
+  const recompile = holdRecompilation()
   const session = await FillSession.open()
   const { metadata } = session.cluster.node(1)
   await session.run("ALTER TABLE k.readings WITH default_time_to_live = 0")
@@ -199,6 +202,7 @@ test("a view of 0.7.0 that took a day for a month warns, and what it has closed 
     .replace(`"start":{"text":"date_trunc('month', s0)"`, `"start":{"text":"date_trunc('day', s0)"`)
     .replace('"lengthSeconds":2678400', '"lengthSeconds":86400')
     .replace('"untilSeconds":3456000', '"untilSeconds":172800')
+    .replaceAll(`"featureLevel":${RELEASE}`, '"featureLevel":11')
   await session.cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema: JSON.parse(stored) }))
   const warning = "k.v closes a bucket after 2d, but rows get its key for 31d, so table v_rows is incomplete"
   expect((await session.write("a", 1, 1)).warnings).toEqual([expect.stringContaining(warning)])
@@ -212,10 +216,9 @@ test("a view of 0.7.0 that took a day for a month warns, and what it has closed 
       .some(([from, to]) => Number(from) <= 0 && Number(to) > 0)
   expect(await isJanuaryListed()).toBe(true)
 
-  await session.run(
-    `CREATE OR REPLACE MATERIALIZED VIEW k.v AS ${monthly} ${SQL} AND fills = {'table': 'v_rows', 'until': '32d'}`,
-  )
+  recompile()
   await session.wait("v")
+  expect(session.cluster.table("k", "v").view?.fills?.untilSeconds).toBe(32 * 86_400)
   expect(await session.statusOf("v")).toMatchObject({ advice: null })
   expect(await isJanuaryListed()).toBe(true)
   await session.passTo(24 * 33, 100)

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest"
 import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switches.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
+import { withLatestVersions } from "../../cql/views/stored/versions.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { TableReconciliation } from "../../coordinator/repair/table-reconciliation.ts"
 import { isUnchanged } from "../../coordinator/views/state/view-state.ts"
@@ -35,7 +35,7 @@ test("a replacement is a job that can be paused and cancelled", async () => {
   const feed = session.starve(3)
   await session.run(define("v", "SELECT a, -s AS s FROM k.other"))
   const job = `build-${session.cluster.table("k", "v$new").id}`
-  const restored = withAllViewsCurrent(session.cluster.state.schema).keyspaces[0]!.tables
+  const restored = withLatestVersions(session.cluster.state.schema).keyspaces[0]!.tables
   expect(restored.map(({ name }) => name)).toEqual(["d", "other", "other$result", "t", "v"])
   await session.operate("pause", { job })
   feed()

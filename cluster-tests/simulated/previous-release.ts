@@ -2,6 +2,7 @@
 import { type MockInstance, onTestFinished, vi } from "vitest"
 import { PREVIOUS_RELEASE } from "../../coordinator/cluster/release.ts"
 import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
+import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { RELEASE_OFFSET } from "../../node/members/heartbeats.ts"
 import { readMembership, writeMembership } from "../../node/members/membership.ts"
 import { ROLLING_FORMAT, readIdentity } from "../../node/support/identity.ts"
@@ -32,6 +33,18 @@ export async function downgradeAll(cluster: SimulatedCluster): Promise<Map<numbe
   await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
   await cluster.simulation.run(() => cluster.isStable)
   return releases
+}
+
+/** Keeps every view on its stored plan, as before the gate opens. Returns a function that lets the recompilation begin. */
+export function holdRecompilation(): () => void {
+  const held = vi.spyOn(ViewRebuilds.prototype, "follow").mockReturnValue()
+  const pending = vi.spyOn(ViewRebuilds.prototype, "isPending").mockReturnValue(false)
+  onTestFinished(() => [held, pending].forEach((spy) => spy.mockRestore()))
+  return () => {
+    const latest = new Map(held.mock.calls.map(([snapshot], at) => [held.mock.contexts[at] as ViewRebuilds, snapshot]))
+    for (const spy of [held, pending]) spy.mockRestore()
+    for (const [rebuilds, snapshot] of latest) rebuilds.follow(snapshot)
+  }
 }
 
 /** Makes node 1 compile views without a stamp, as the releases up to 0.5.0 did. */

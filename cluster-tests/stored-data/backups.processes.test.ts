@@ -8,7 +8,7 @@ import { WAIT_FOR_ACCOUNT_VIEWS, accountResults, transfer } from "./accounts.ts"
 import { LAST_READING, WAIT_FOR_READING_VIEWS, filledResults } from "./filled-tables.ts"
 import { EXPIRING_ORDER, STRATEGIES, WAIT_FOR_SHOP_VIEWS, maintainedResults } from "./maintained-tables.ts"
 import { unpack } from "./open-archive.ts"
-import { OUTDATED_RESULTS } from "./outdated-views.ts"
+import { REFRESHED_RESULTS } from "./outdated-views.ts"
 import { storedDataOf } from "./stored-data.ts"
 import { LAST_ORDER, ORDER_RESULTS, WAIT_FOR_ORDER_VIEWS } from "./unfinished-work.ts"
 
@@ -45,7 +45,7 @@ test.for(["2aff1fc", "2a2e6b22"])("the backup of %s is restored", async (commit)
 test("views that 2aff1fc derived under the earlier rules are restored under the current rules", async () => {
   expect(await belvedere(...RESTORE, `${unpack("2aff1fc-views")}/backup`)).toMatchObject(SUCCESS)
   await client.execute("WAIT FOR VIEW ks.sent_per_shop")
-  for (const [query, { after }] of Object.entries(OUTDATED_RESULTS)) expect(await rowsOf(query), query).toEqual(after)
+  for (const [query, { after }] of Object.entries(REFRESHED_RESULTS)) expect(await rowsOf(query), query).toEqual(after)
 })
 
 test("a transactional table and a staged view of 2a2e6b22 are restored from a directory", async () => {

@@ -46,7 +46,8 @@ export const OUTDATED_RESULTS: Readonly<Record<string, ExpectedRows>> = {
   "SELECT shop, cast(n AS int) FROM ks.tagged": { before: ["7 2", "8 1"], after: [] },
   "SELECT id FROM ks.sent": { before: ["1", "2", "3"], after: ["1", "3"] },
   "SELECT id FROM ks.sent_ids": { before: ["1", "2", "3"], after: ["1", "3"] },
-  "SELECT shop, cast(n AS int) FROM ks.sent_per_shop": { before: ["7 2", "8 1"], after: ["7 1", "8 1"] },
+  // A refreshed view keeps its rows until its next refresh.
+  "SELECT shop, cast(n AS int) FROM ks.sent_per_shop": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
   "SELECT cast(n AS int) FROM ks.later": { before: [], after: [] },
   "SELECT cast(n AS int) FROM ks.per_price": { before: ["1", "1", "1"], after: ["1", "2"] },
   "SELECT cast(n AS int), twice FROM ks.per_lot": { before: ["1 2", "1 4"], after: ["2 6"] },
@@ -55,5 +56,11 @@ export const OUTDATED_RESULTS: Readonly<Record<string, ExpectedRows>> = {
   "SELECT id FROM ks.orders WHERE shop = 7 ALLOW FILTERING": { before: ["1", "2"], after: ["1", "2"] },
 }
 
-/** The views that store the same rows under both rules. */
-export const UNAFFECTED_VIEWS = ["per_shop", "plain"]
+/** The same after a refresh of ks.sent_per_shop, or after a restore. */
+export const REFRESHED_RESULTS: typeof OUTDATED_RESULTS = {
+  ...OUTDATED_RESULTS,
+  "SELECT shop, cast(n AS int) FROM ks.sent_per_shop": { before: ["7 2", "8 1"], after: ["7 1", "8 1"] },
+}
+
+/** The views that the upgrade does not rebuild. */
+export const UNAFFECTED_VIEWS = ["per_shop", "plain", "sent_per_shop"]

@@ -5,7 +5,7 @@ import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
 import { firstTable } from "../../data/rows/mutation-updates.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/rows/mutation.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
-import { omitStamps } from "../simulated/previous-release.ts"
+import { holdRecompilation, omitStamps } from "../simulated/previous-release.ts"
 import { Bank, TOTALS, transaction, transfer } from "./bank.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 import { Blockers } from "../../coordinator/transactions/blockers.ts"
@@ -66,6 +66,7 @@ test("a view without a stamp keeps its cost and its statements until a transacti
   const bank = await Bank.start()
   const { cluster } = bank
   const alter = (isOn: boolean): string => `ALTER MATERIALIZED VIEW ks.mixed WITH synchronous_updates = ${isOn}`
+  holdRecompilation()
   omitStamps(cluster)
   for (const text of [`CREATE MATERIALIZED VIEW ks.${MIXED}`, "WAIT FOR VIEW ks.mixed"])
     expect(await bank.ask(1, text)).toBe("")

@@ -1,11 +1,11 @@
 // A new view that Cassandra would refuse has the number of its coordinator's release as a stamp.
 import { expect, test } from "vitest"
 import { RELEASE, RELEASE_NAMES } from "../../coordinator/cluster/release.ts"
-import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
+import { withLatestVersions } from "../../cql/views/stored/versions.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
 import { hasCurrentPlan } from "../../data/views/view-semantics.ts"
 import { ownVersion } from "../../node/support/own-version.ts"
-import { downgradeAll, omitStamps } from "../simulated/previous-release.ts"
+import { downgradeAll, holdRecompilation, omitStamps } from "../simulated/previous-release.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const REFUSAL = "The materialized view k.v requires every node to be upgraded: 10.0.0.2:7000"
@@ -57,7 +57,7 @@ test("a stamp outlasts schema changes, refreshes and a restore", async () => {
     expect(stampsIn(session.cluster.state.schema), text).toEqual([RELEASE])
   }
   const { schema } = session.cluster.state
-  expect(stampsIn(withAllViewsCurrent(schema))).toEqual([RELEASE])
+  expect(stampsIn(withLatestVersions(schema))).toEqual([RELEASE])
 })
 
 test("a stored view is refreshed beside the previous release, and gets a stamp only when it is compiled", async () => {
@@ -92,7 +92,8 @@ test("a stored view is refreshed beside the previous release, and gets a stamp o
   expect(cluster.table("k", "v").descriptor.featureLevel).toBe(RELEASE)
 })
 
-test("an earlier release's view keeps its rows when an index or another aggregation stamps it", async () => {
+test("an earlier release's view keeps its rows when it gets an index or another aggregation", async () => {
+  holdRecompilation()
   const session = await ViewSession.start(1, { nodes: 1 }, 1)
   await session.run("CREATE TABLE k.z (p int PRIMARY KEY, x double)")
   await session.run("INSERT INTO k.z (p, x) VALUES (1, -0.0)")
@@ -108,7 +109,8 @@ test("an earlier release's view keeps its rows when an index or another aggregat
   expect(hasCurrentPlan(session.cluster.table("k", "v").descriptor)).toBe(false)
 })
 
-test("view_status names the release that compiled a view, until the view is replaced with its own text", async () => {
+test("view_status names the release that compiled a view, until the view is compiled again", async () => {
+  const recompile = holdRecompilation()
   const session = await ViewSession.start(1, { nodes: 1 }, 1)
   const create = (name: string, query: string): Promise<unknown> =>
     session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query}`)
@@ -138,6 +140,8 @@ test("view_status names the release that compiled a view, until the view is repl
   const described = await session.one("DESCRIBE MATERIALIZED VIEW k.staged")
   await session.run(String(described["create_statement"]).replace("CREATE", "CREATE OR REPLACE"))
   expect(await releases()).toEqual({ ...others, staged: own, dependent: own })
+  recompile()
+  expect(new Set(Object.values(await releases()))).toEqual(new Set([own]))
 })
 
 test("the release has the name in package.json", () => {

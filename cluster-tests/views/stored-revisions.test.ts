@@ -1,9 +1,9 @@
-// A view computes with the rules that are stored with it, whatever the node would choose for a new view.
+// Until it is compiled again, a view computes with the rules that are stored with it, whatever the node would choose for a new view.
 import { expect, test } from "vitest"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
-import { omitStamps } from "../simulated/previous-release.ts"
+import { holdRecompilation, omitStamps } from "../simulated/previous-release.ts"
 
 const HOUR = "extract(hour FROM to_timestamp(b) AT TIME ZONE 'Asia/Tokyo')::int"
 
@@ -14,6 +14,7 @@ async function create(session: ViewSession, name: string, query: string): Promis
 
 /** Starts a cluster in which the view k.v has an edited descriptor, and k.t has one row. */
 async function withEdited(query: string, edit: (field: string, value: unknown) => unknown): Promise<ViewSession> {
+  holdRecompilation()
   const original = await ViewSession.start(0, { nodes: 1 }, 1)
   omitStamps(original.cluster)
   await create(original, "v", query)

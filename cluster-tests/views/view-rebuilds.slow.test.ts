@@ -1,21 +1,23 @@
 // Tests the automatic rebuild, after an upgrade, of views that follow an earlier release's rules. Their descriptors
 // come from a backup that commit 2aff1fc wrote.
-import { expect, onTestFinished, test, vi } from "vitest"
-import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
+import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { keyspaceElements } from "../../cql/describe/describe-elements.ts"
 import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { OUTDATED_RESULTS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
+import { OUTDATED_RESULTS, OUTDATED_ROWS, REFRESHED_RESULTS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
 import { storedDataOf } from "../stored-data/stored-data.ts"
 import { operate, run } from "../simulated/members.ts"
+import { holdRecompilation } from "../simulated/previous-release.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
 import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switches.ts"
 
 const BACKUP = storedDataOf("2aff1fc-views").files.get("backup/backup.json") as Buffer
 const OLD_SCHEMA = (JSON.parse(BACKUP.toString()) as { schema: SchemaDescriptor }).schema
+
+const ALL_REBUILDS_MS = 30_000
 
 interface Outdated {
   readonly cluster: SimulatedCluster
@@ -28,8 +30,7 @@ async function startOutdated(): Promise<Outdated> {
   const configure = (): object => ({ hasViewExtensions: true, tokensPerNode: 2 })
   const options = { seed: 1, nodes: 3, configure, warned: () => undefined }
   const cluster = await SimulatedCluster.start(options)
-  const held = vi.spyOn(ViewRebuilds.prototype, "follow").mockReturnValue()
-  onTestFinished(() => held.mockRestore())
+  const release = holdRecompilation()
   const keyspaces = OLD_SCHEMA.keyspaces.map((keyspace) => ({
     ...keyspace,
     replication: { ...keyspace.replication, replication_factor: "3" },
@@ -39,11 +40,6 @@ async function startOutdated(): Promise<Outdated> {
   const session = new ViewSession(cluster)
   for (const statement of OUTDATED_ROWS) await session.run(statement)
   await cluster.sleep(2000)
-  const release = (): void => {
-    const latest = new Map(held.mock.calls.map(([snapshot], at) => [held.mock.contexts[at] as ViewRebuilds, snapshot]))
-    held.mockRestore()
-    for (const [rebuilds, snapshot] of latest) rebuilds.follow(snapshot)
-  }
   return { cluster, session, release }
 }
 
@@ -52,14 +48,19 @@ function namesOf(cluster: SimulatedCluster, suffix: string): string[] {
   return tables.map(({ name }) => name).filter((name) => name.endsWith(suffix))
 }
 
-async function expectAnswers(cluster: SimulatedCluster, when: "before" | "after"): Promise<void> {
-  for (const [query, answers] of Object.entries(OUTDATED_RESULTS)) {
+async function expectAnswers(
+  cluster: SimulatedCluster,
+  when: "before" | "after",
+  results = OUTDATED_RESULTS,
+): Promise<void> {
+  for (const [query, answers] of Object.entries(results)) {
     expect(await run(cluster, 2, query, CONSISTENCY.one), query).toEqual(answers[when])
   }
 }
 
+/** Resolves when the rebuild of ks.sent has begun. */
 function untilSuccessors(cluster: SimulatedCluster): Promise<unknown> {
-  return cluster.simulation.run(() => namesOf(cluster, "$new").includes("sent_per_shop$new"), { maxMs: 5000 })
+  return cluster.simulation.run(() => namesOf(cluster, "$new").includes("sent$new"), { maxMs: ALL_REBUILDS_MS })
 }
 
 test("only affected views are rebuilt, and DESCRIBE prints statements that recreate them", async () => {
@@ -69,7 +70,7 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that recre
   const before = described()
   await expectAnswers(cluster, "before")
   release()
-  await cluster.sleep(5000)
+  await cluster.sleep(ALL_REBUILDS_MS)
   await expectAnswers(cluster, "after")
   const kept = OLD_SCHEMA.keyspaces[0]?.tables.filter(
     ({ id, name, view }) => view !== null && cluster.table("ks", name).id === id,
@@ -89,12 +90,12 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that recre
   await session.run("UPDATE ks.orders SET shipped = 1, tags = {1} WHERE id = 2")
   await session.run("WAIT FOR VIEW ks.tagged")
   expect(await run(cluster, 1, "SELECT shop, cast(n AS int) FROM ks.tagged")).toEqual(["7 1"])
-  expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "1"])
+  await session.run("UPDATE ks.orders SET shipped = null WHERE id = 1")
+  expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "2"])
   for (const view of ["sent_per_shop", "later"]) await session.run(`REFRESH MATERIALIZED VIEW ks.${view}`)
   await session.run("WAIT FOR VIEW ks.later")
-  for (const view of ["sent_per_shop", "later"]) {
-    expect(await run(cluster, 1, `SELECT cast(n AS int) FROM ks.${view}`), view).toEqual(["1", "2"])
-  }
+  expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "1"])
+  expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.later")).toEqual(["1", "2"])
 })
 
 test("each read shows the old rows or the new ones, also when the leader is killed during the rebuild", async () => {
@@ -120,9 +121,9 @@ test("each read shows the old rows or the new ones, also when the leader is kill
   cluster.kill(leader)
   await cluster.sleep(10_000)
   await cluster.wait(read(2))
-  expect(namesOf(cluster, "$new")).toContain("sent_per_shop$new")
+  expect(namesOf(cluster, "$new")).toContain("sent$new")
   await cluster.wait(Promise.all([cluster.startNode(leader), read(100)]))
-  await cluster.sleep(5000)
+  await cluster.sleep(ALL_REBUILDS_MS)
   await expectAnswers(cluster, "after")
 })
 
@@ -144,7 +145,6 @@ test("DROP, ALTER, TRUNCATE and writes during a rebuild take effect", async () =
     "DELETE shipped FROM ks.orders WHERE number = 3",
   ]
   for (const statement of statements) await run(cluster, 1, statement)
-  expect(namesOf(cluster, "$new")).toContain("sent_per_shop$new")
   await cluster.wait(cluster.startNode(3))
   await cluster.sleep(30_000)
   expect(namesOf(cluster, "").filter((name) => name.endsWith("$new") || name.startsWith("matched"))).toEqual([])
@@ -162,7 +162,7 @@ test.each(["SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.m
     let page = await session.run(query, { pageSize: 1 })
     const rows = [...page.rows]
     release()
-    await cluster.sleep(5000)
+    await cluster.sleep(ALL_REBUILDS_MS)
     expect(page.pagingState).not.toBeNull()
     while (page.pagingState !== null) {
       page = await session.run(query, { pageSize: 1, pagingState: page.pagingState }, 2)
@@ -189,29 +189,30 @@ test("a table's snapshot from before the rebuild is imported under the current r
   const { cluster, session, release } = await startOutdated()
   for (const node of [1, 2, 3]) await operate(cluster, node, "snapshot", { tag: "before" })
   release()
-  await cluster.sleep(5000)
+  await cluster.sleep(ALL_REBUILDS_MS)
   await session.run("TRUNCATE ks.orders")
   const parameters = { keyspace: "ks", table: "orders", snapshot: "before" }
   for (const node of [1, 2, 3]) await operate(cluster, node, "import", parameters)
   await cluster.sleep(2000)
   await expect(operate(cluster, 1, "import", { ...parameters, table: "sent" })).rejects.toThrow("view")
   await session.run("REFRESH MATERIALIZED VIEW ks.sent_per_shop")
-  await expectAnswers(cluster, "after")
+  await expectAnswers(cluster, "after", REFRESHED_RESULTS)
 })
 
-test("a rebuild can be paused, but not cancelled, and WAIT FOR VIEW names it", async () => {
+test("a rebuild can be paused, but not cancelled, and only WAIT FOR VIEW at ALL waits for it", async () => {
   const { cluster, session, release } = await startOutdated()
   release()
   await untilSuccessors(cluster)
   cluster.kill(3)
   await cluster.sleep(10_000)
-  const job = `build-${cluster.table("ks", "sent_per_shop$new").id}`
+  const job = `build-${cluster.table("ks", "sent$new").id}`
   await session.operate("pause", { job })
   await expect(session.operate("cancel", { job })).rejects.toThrow("The rebuild of a view cannot be cancelled")
-  await expect(session.run("WAIT FOR VIEW ks.sent_per_shop USING TIMEOUT 1s")).rejects.toThrow("it is being rebuilt")
+  await expect(session.run("WAIT FOR VIEW ks.sent USING TIMEOUT 1s")).rejects.toThrow("it is being rebuilt")
+  await session.run("WAIT FOR VIEW ks.sent USING CONSISTENCY QUORUM AND TIMEOUT 1s")
 })
 
-test("a stored condition on a static column stays in the definition, and is logged", async () => {
+test("a view whose text no longer compiles keeps its plan, and says why", async () => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
   const { cluster } = session
   await session.run("CREATE TABLE k.s (p int, c int, s int STATIC, PRIMARY KEY (p, c))")
@@ -227,13 +228,10 @@ test("a stored condition on a static column stays in the definition, and is logg
   await cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
   await cluster.sleep(3000)
   expect(cluster.table("k", "v").view?.whereClause).toBe(where)
-  const log = vi.fn<(line: string) => void>()
-  new ViewRebuilds({
-    metadata,
-    clock: cluster.simulation.clock,
-    log,
-    isLeader: () => true,
-    reportBug: () => undefined,
-  }).follow(metadata.current())
-  expect(log.mock.calls).toEqual([[expect.stringContaining("k.v ignores IS NOT NULL on static column s")]])
+  expect((await session.status())["advice"]).toMatch(/k.v lacks the corrections of this release.*Static column/)
+  expect(session.metric(1, "outdated")).toEqual([1])
+  await session.run("WAIT FOR VIEW k.v")
+  await session.run("CREATE OR REPLACE MATERIALIZED VIEW k.v AS SELECT p, c FROM k.s PRIMARY KEY (c, p)")
+  await session.run("WAIT FOR VIEW k.v")
+  expect(session.metric(1, "outdated")).toEqual([])
 })

@@ -4,14 +4,12 @@ import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../.
 import type { Aggregation } from "../../data/views/view-forms.ts"
 import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace } from "../catalog/edit.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, Property, SchemaStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { resolvedFor } from "../schema/ddl-context.ts"
 import { NeedsEntriesError, aggregationOf, givenAggregation, withAggregation } from "../schema/view-aggregation.ts"
 import { withFields } from "../views/draft.ts"
 import { tableWithId, versionOf } from "../views/stored/dependencies.ts"
-import { withStamps } from "../views/stored/stamps.ts"
 import { copiesWith, successorOf, withRefresh, withReplaced, withoutVersions } from "../views/stored/versions.ts"
 import { afterSwitch } from "./planned-schema.ts"
 import { isHidden, shownName } from "../../data/schema/logical-schema.ts"
@@ -24,7 +22,6 @@ const WITH_ENTRIES: Property = { name: "aggregation", value: { kind: "text", tex
 export function changeAggregation(
   statement: AlterViewStatement,
   sessionKeyspace: string | null,
-  functions: FunctionContext,
   alter: Transform,
 ): Transform {
   return (schema, descriptor, nowMicros, ...rest) => {
@@ -41,7 +38,7 @@ export function changeAggregation(
     if (pending !== undefined) keyspace = withoutVersions(keyspace, copiesWith(keyspace, pending))
     if (versionOf(keyspace, view, "successor").length > 0)
       throw new InvalidRequestError(`Materialized view ${view.name} is being rebuilt: use WAIT FOR VIEW first`)
-    const { stored, warnings } = withSuccessor(withKeyspace(next, keyspace), view, form, nowMicros, functions)
+    const { stored, warnings } = withSuccessor(withKeyspace(next, keyspace), view, form, nowMicros)
     const notice = `Materialized view ${view.keyspace}.${view.name} keeps ${aggregationOf(view) === "table" ? "reading its table" : `its ${aggregationOf(view)}`} until its ${form} are built: WAIT FOR VIEW waits for the switch`
     return changed(stored, "UPDATED", "TABLE", keyspace.name, view.name, [...outcome.warnings, ...warnings, notice])
   }
@@ -53,7 +50,6 @@ export function changeAggregation(
  */
 export function addingEntries(
   statement: SchemaStatement,
-  functions: FunctionContext,
   transform: Transform,
   compile: (statement: SchemaStatement) => Transform,
 ): Transform {
@@ -76,7 +72,7 @@ export function addingEntries(
         return adding(resolvedFor(switched, keyspace.name, { schema }), switched, nowMicros, ...rest)
       }
       if (view?.readsTable === undefined || pending !== undefined) throw error
-      const { stored } = withSuccessor(descriptor, view, "entries", nowMicros, functions)
+      const { stored } = withSuccessor(descriptor, view, "entries", nowMicros)
       const outcome = adding(resolvedFor(stored, keyspace.name, { schema }), stored, nowMicros, ...rest)
       const notice = `Materialized view ${view.keyspace}.${view.name} now stores a copy of every row, because ${error.reason}`
       return { ...outcome, warnings: [notice, ...outcome.warnings] }
@@ -90,16 +86,15 @@ function withSuccessor(
   view: TableDescriptor,
   form: Aggregation,
   nowMicros: number,
-  functions: FunctionContext,
 ): { readonly stored: SchemaDescriptor; readonly warnings: readonly string[] } {
   const keyspace = findKeyspace(schema, view.keyspace) as KeyspaceDescriptor
   const formed = withAggregation(keyspace, view, form)
   const head = schema.nextTableId
   const copied = withRefresh(withKeyspace(schema, formed.keyspace), view, Math.floor(nowMicros / 1e6))
-  const stamped = withStamps(findKeyspace(copied, keyspace.name) as KeyspaceDescriptor, head, functions, view)
+  const pending = findKeyspace(copied, keyspace.name) as KeyspaceDescriptor
   const successors = [
-    withFields(tableWithId(stamped, head), { rebuild: { kind: "replace", head } }),
-    ...stamped.tables.filter(({ id }) => id > head),
+    withFields(tableWithId(pending, head), { rebuild: { kind: "replace", head } }),
+    ...pending.tables.filter(({ id }) => id > head),
   ]
   return { stored: withKeyspace(copied, withReplaced(keyspace, [], successors)), warnings: formed.warnings }
 }

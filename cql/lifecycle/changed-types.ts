@@ -76,8 +76,8 @@ function expressionsIn(statement: string): Token[][] {
   return expressions
 }
 
-/** Freezing does not change how a value is sent. */
-function typesOf(view: TableDescriptor): Map<string, string> {
+/** Returns the types of the columns of `SELECT *`, by name. Freezing does not change how a value is sent. */
+export function typesOf(view: TableDescriptor): Map<string, string> {
   const { columns } = shownTable(resolveTable(view))
   const listed = columns.filter(({ name }) => view.view?.listed?.includes(name) !== false)
   return new Map(listed.map(({ name, type }) => [name, typeName(type).replace(/^frozen<(.*)>$/, "$1")]))

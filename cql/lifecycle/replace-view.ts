@@ -1,29 +1,37 @@
 // CREATE OR REPLACE MATERIALIZED VIEW. The view, the views on it and their indexes are created as if the old ones were
 // gone. The new tables then become one group of successors, which the cluster builds and switches to together.
 import { isHidden } from "../../data/schema/logical-schema.ts"
-import { resolveTable } from "../../data/schema/resolve-schema.ts"
-import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
+import type {
+  KeyspaceDescriptor,
+  Schema,
+  SchemaDescriptor,
+  TableDescriptor,
+  ViewDescriptor,
+} from "../../data/schema/schema.ts"
 import { upstreamOf } from "../../data/views/stages.ts"
 import { hasHiddenTables, isRefreshed, isSynchronous, maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { semanticsOf } from "../../data/views/view-semantics.ts"
-import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
-import { createViewText, viewQueryText } from "../describe/create-text-views.ts"
+import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace } from "../catalog/edit.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
-import { parseStatement } from "../language/parse.ts"
 import { tablesIn } from "../language/query-tree.ts"
 import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { type DdlContext, resolvedFor, requireExtensions } from "../schema/ddl-context.ts"
 import { withViewIndex } from "../schema/view-indexes.ts"
-import { createView } from "../schema/view.ts"
-import { lookupOf, storedParts, versionOf, withDependents } from "../views/stored/dependencies.ts"
-import { MAINTENANCE_OPTIONS, maintenanceTexts } from "../views/stored/maintenance.ts"
-import { withInnerOptions } from "../views/stored/stage-changes.ts"
-import { asCopy, copiesWith, withNamesFreed, withReplaced, withoutVersions } from "../views/stored/versions.ts"
+import { lookupOf, versionOf, withDependents } from "../views/stored/dependencies.ts"
+import { maintenanceTexts } from "../views/stored/maintenance.ts"
+import {
+  type Version,
+  asCopy,
+  copiesWith,
+  withNamesFreed,
+  withReplaced,
+  withoutVersions,
+} from "../views/stored/versions.ts"
 import { viewParts } from "../../data/views/view-parts.ts"
-import { INDENT } from "../describe/create-text-tables.ts"
-import { withSameBindings } from "./same-bindings.ts"
+import { pushAll } from "../../data/support/arrays.ts"
+import { withRecreated } from "./recreate-view.ts"
 import { typeWarnings, withFirstTypes } from "./changed-types.ts"
 import { withWorkBudget } from "../language/work-budget.ts"
 
@@ -93,12 +101,40 @@ function withReplacement(
 ): SchemaOutcome {
   const keyspace = withoutSuperseded(findKeyspace(descriptor, view.keyspace) as KeyspaceDescriptor, view)
   const views = withDependents(keyspace, view)
-  const freed = withKeyspace(descriptor, withNamesFreed(keyspace, views))
-  const outcome = create(resolvedFor(freed, keyspace.name, context), freed)
-  let { next } = outcome
-  for (const each of views) {
+  const warnings: string[] = []
+  const { next, roots } = withSuccessors(descriptor, keyspace, views, context, { kind: "replace" }, (all, each) => {
     if (each !== view)
-      next = carriedOver(view, `materialized view ${each.name}`, () => withRecreated(next, each, keyspace, context))
+      return carriedOver(view, `materialized view ${each.name}`, () => withRecreated(all, each, keyspace, context))
+    const outcome = create(resolvedFor(all, keyspace.name, context), all)
+    pushAll(warnings, outcome.warnings)
+    return outcome.next
+  })
+  const notice =
+    `Materialized view ${view.keyspace}.${view.name} keeps its current definition until the new one is built: ` +
+    "WAIT FOR VIEW waits for the switch"
+  return changed(next, "UPDATED", "TABLE", view.keyspace, view.name, [
+    ...warnings,
+    ...views.flatMap((each, at) => typeWarnings(each, roots[at] as TableDescriptor)),
+    notice,
+  ])
+}
+
+/**
+ * Gives the views of `keyspace`, each of which follows its sources, one group of successors with the same indexes. `create`
+ * adds a view's new definition to a schema in which its name is free. `roots` are the new views. Throws RequestError.
+ */
+export function withSuccessors(
+  descriptor: SchemaDescriptor,
+  keyspace: KeyspaceDescriptor,
+  views: Version,
+  context: DdlContext,
+  kind: Omit<NonNullable<ViewDescriptor["rebuild"]>, "head">,
+  create: (schema: SchemaDescriptor, view: TableDescriptor) => SchemaDescriptor,
+): { readonly next: SchemaDescriptor; readonly roots: Version } {
+  const view = views[0] as TableDescriptor
+  let next = withKeyspace(descriptor, withNamesFreed(keyspace, views))
+  for (const each of views) {
+    next = create(next, each)
     for (const index of each.view?.indexes ?? [])
       next = carriedOver(view, `index ${index.name}`, () => withViewIndex(next, each, index, context))
   }
@@ -106,7 +142,7 @@ function withReplacement(
   const rootOf = ({ name }: TableDescriptor): TableDescriptor => findTable(compiled, name) as TableDescriptor
   if (views.some((each) => isUnfilled(compiled, rootOf(each)) && !isUnfilled(keyspace, each)))
     throw refusal(view, "readers would lose its rows: the new version, or a view that it reads, is deferred")
-  const rebuild = { kind: "replace" as const, head: rootOf(view).id }
+  const rebuild = { ...kind, head: rootOf(view).id }
   const successors = views.flatMap((each) => {
     const version = versionOf(compiled, rootOf(each)).with(0, {
       ...withFirstTypes(each, rootOf(each)),
@@ -116,15 +152,7 @@ function withReplacement(
   })
   // The other new tables are the results of existing views that the successors read.
   const added = withReplaced(compiled, successors, successors).tables.filter(({ id }) => id >= descriptor.nextTableId)
-  const notice =
-    `Materialized view ${view.keyspace}.${view.name} keeps its current definition until the new one is built: ` +
-    "WAIT FOR VIEW waits for the switch"
-  const stored = withKeyspace(next, withReplaced(keyspace, [], added))
-  return changed(stored, "UPDATED", "TABLE", view.keyspace, view.name, [
-    ...outcome.warnings,
-    ...views.flatMap((each) => typeWarnings(each, rootOf(each))),
-    notice,
-  ])
+  return { next: withKeyspace(next, withReplaced(keyspace, [], added)), roots: views.map(rootOf) }
 }
 
 /** Removes the refreshes that this replacement makes needless. */
@@ -134,40 +162,6 @@ function withoutSuperseded(keyspace: KeyspaceDescriptor, view: TableDescriptor):
     keyspace,
     roots.flatMap((root) => copiesWith(keyspace, root)),
   )
-}
-
-/** Creates the view, which is one of `keyspace`, from the statement that DESCRIBE prints for it, with the same meaning. */
-function withRecreated(
-  descriptor: SchemaDescriptor,
-  view: TableDescriptor,
-  keyspace: KeyspaceDescriptor,
-  context: DdlContext,
-): SchemaDescriptor {
-  const schema = resolvedFor(descriptor, keyspace.name, context)
-  const [table, byId] = [resolveTable(view), lookupOf(keyspace)]
-  const query = viewQueryText(table, byId, INDENT)
-  const text = createViewText(table, byId, false, "sql").replace(query, () =>
-    withSameBindings(table, query, context.schema, schema),
-  )
-  const described = parseStatement(text, () => true) as CreateViewStatement
-  const properties = described.properties.filter(({ name }) => name === "semantics" || MAINTENANCE_OPTIONS.has(name))
-  const create = (clusteringOrder: CreateViewStatement["clusteringOrder"]): SchemaDescriptor => {
-    const transform = createView({ ...described, properties, clusteringOrder }, keyspace.name, context.functions)
-    const { next } = transform(schema, descriptor, context.nowMicros, context.newUuid)
-    const compiled = findKeyspace(next, keyspace.name) as KeyspaceDescriptor
-    const parts = storedParts(compiled, findTable(compiled, view.name) as TableDescriptor).map((part) => ({
-      ...part,
-      options: view.options,
-    }))
-    return withKeyspace(next, withInnerOptions(withTables(compiled, parts), parts[0] as TableDescriptor))
-  }
-  try {
-    return create(described.clusteringOrder)
-  } catch (error) {
-    // DESCRIBE also prints the order of a key that was derived from the old source.
-    if (!(error instanceof InvalidRequestError) || described.primaryKey.partitionKey.length > 0) throw error
-    return create([])
-  }
 }
 
 function carriedOver(view: TableDescriptor, what: string, create: () => SchemaDescriptor): SchemaDescriptor {

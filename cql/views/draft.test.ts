@@ -3,7 +3,7 @@ import type { KeyspaceDescriptor } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { keyspaceElements, tableAndAllViews } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
-import { withIds, withAllViewsCurrent, withSwitchedView } from "./stored/rule-copies.ts"
+import { successorOf, withLatestVersions, withRefresh, withSwitched } from "./stored/versions.ts"
 
 let box: SchemaSandbox
 
@@ -57,7 +57,7 @@ test("DESCRIBE KEYSPACE recreates a chain, also after two key columns have swapp
   for (const text of texts) copy.run(text)
   expect(described(copy)).toEqual(texts)
   expect(copy.descriptor.nextTableId).toBe(box.descriptor.nextTableId)
-  expect(withAllViewsCurrent(box.descriptor)).toEqual(box.descriptor)
+  expect(withLatestVersions(box.descriptor)).toEqual(box.descriptor)
 })
 
 test.each([
@@ -100,7 +100,8 @@ test("the length of a chain is limited", () => {
 
 test("a result table follows its source to a rebuilt copy", () => {
   view("x", "SELECT * FROM sums")
-  const current = [box.table("sums")]
-  const { tables } = withSwitchedView(keyspace(), current, withIds(current, [2000]))
-  expect(tables.flatMap(({ stage }) => stage ?? [])).toEqual([{ source: 2000 }])
+  const [pending] = withRefresh(box.descriptor, box.table("sums"), 0).keyspaces
+  const successor = successorOf(pending!, box.table("sums"))!
+  const { tables } = withSwitched(pending!, successor)
+  expect(tables.flatMap(({ stage }) => stage ?? [])).toEqual([{ source: successor.id }])
 })

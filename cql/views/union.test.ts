@@ -3,7 +3,7 @@ import { rowsTable } from "../../data/schema/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { tableElement } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
-import { withIds, withSwitchedView } from "./stored/rule-copies.ts"
+import { successorOf, withRefresh, withSwitched } from "./stored/versions.ts"
 import { storedParts } from "./stored/dependencies.ts"
 
 const BOTH = "SELECT x FROM a UNION ALL SELECT x FROM b"
@@ -193,10 +193,9 @@ test("a mask in any branch covers the column, also in views on the union", () =>
 test("a rebuild redirects the parts, and the views on them", () => {
   create(`${BOTH} UNION ALL SELECT x FROM a`)
   create("SELECT * FROM v", "child")
-  const keyspace = sandbox.descriptor.keyspaces[0]!
-  const current = storedParts(keyspace, sandbox.table("v"))
+  const [pending] = withRefresh({ ...sandbox.descriptor, nextTableId: 2000 }, sandbox.table("v"), 0).keyspaces
   const ids = [2000, 2001, 2002]
-  const switched = withSwitchedView(keyspace, current, withIds(current, ids))
+  const switched = withSwitched(pending!, successorOf(pending!, sandbox.table("v"))!)
   sandbox.descriptor = { keyspaces: [switched], nextTableId: 2003 }
   expect(storedParts(switched, sandbox.table("v")).map(({ id }) => id)).toEqual(ids)
   expect(storedParts(switched, sandbox.table("child")).map(({ view }) => view?.written?.from)).toEqual(ids)

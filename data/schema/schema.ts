@@ -111,6 +111,11 @@ export interface TableDescriptor {
   /** Set beside `featureLevel` on a copy or an index of a view without one. It is read by the rules of that view's release. */
   readonly hasEarlierPlan?: true
   /**
+   * Set on an outdated view whose text the release with this number has compiled again. The view waits for its rebuild, or
+   * keeps its plan for the reason in `refusal` (cql/views/stored/outdated-views.ts).
+   */
+  readonly recompilation?: { readonly release: number; readonly refusal?: string }
+  /**
    * Set on all tables of a view with aggregation = 'totals', which hold no rows. A read takes the groups of those marked
    * "totals" from the replicas of a user's table, and computes the others (docs/internals/totals.md).
    */

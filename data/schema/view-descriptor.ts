@@ -125,13 +125,15 @@ export interface ViewDescriptor extends Revision {
   /** Set on every view of a hidden copy, which exists while a view is rebuilt (cql/views/stored/versions.ts). */
   readonly copy?: ViewCopy
   /**
-   * Set on the root of a successor. A refresh keeps the view's plan. A replacement also has successors of the dependent
+   * Set on the root of a successor. The views on a refreshed view stay. A replacement also has successors of the dependent
    * views, and `head` is the id of the first successor of that group. Only the head has `drops`.
    */
   readonly rebuild?: {
     readonly kind: "replace" | "refresh"
     readonly head: TableId
     readonly drops?: readonly PendingDrop[]
+    /** Set if no statement has asked for the successor, which has the recompiled plan of an outdated view. */
+    readonly isAutomatic?: true
   }
   /** Set if the rows may be wrong because a base table has dropped a column or was truncated. */
   readonly needsRebuild?: true

@@ -207,6 +207,10 @@ const VIEWS = {
     VIEW,
     "Time that this node spent on computing the view's updates, except the simplest ones.",
   ),
+  belvedere_view_outdated: gauge(
+    VIEW,
+    "1 for a view that keeps the plan of an earlier release because it cannot be compiled again. Other views have no sample.",
+  ),
   belvedere_view_job_progress_ratio: gauge(["job_id"], "Completed fraction of this node's part of a running view job."),
   belvedere_view_pressure_ratio: gauge(
     [],

@@ -12,6 +12,7 @@ import type { NodeReport, ViewReport } from "../../coordinator/views/jobs/node-r
 import type { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import type { StageReport } from "../../coordinator/views/stages/stages.ts"
 import { allDefinedViews, allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
+import { isHidden } from "../../data/schema/logical-schema.ts"
 import { maxOf } from "../../data/support/arrays.ts"
 import type { TableSchema } from "../../data/schema/schema.ts"
 import type { Family, Sample } from "./exposition.ts"
@@ -63,10 +64,21 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     family("belvedere_view_mismatches_total", mismatches),
     ofEach("belvedere_view_expression_failures_total", ({ failedRows }) => failedRows),
     ofEach("belvedere_view_cpu_seconds_total", ({ cpuMs }) => cpuMs / 1000),
+    outdatedFamily(snapshot),
     jobProgressFamily(snapshot, tasks),
     ...fillFamilies(snapshot, lateWrites, stages, viewJobs.clusterTimeMs),
     ...pressureFamilies(viewPressure),
   ]
+}
+
+function outdatedFamily(snapshot: Snapshot): Family {
+  const refused = allDefinedViews(snapshot).filter(
+    ({ descriptor }) => !isHidden(descriptor) && descriptor.recompilation?.refusal !== undefined,
+  )
+  return family(
+    "belvedere_view_outdated",
+    refused.map(({ keyspace, name }) => ({ labels: { keyspace, view: name }, value: 1 })),
+  )
 }
 
 function jobProgressFamily({ viewJobs }: Snapshot, tasks: NodeReport["shares"]): Family {

@@ -89,7 +89,14 @@ export function wireViewWork(
   const lateWrites = new LateWrites(shared)
   const cache = coordinator.aggregateCache
   const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, lateWrites, cache }
-  const viewJobs = new ViewJobs({ ...jobDeps, sizes: base.sizes, functions, coordinator, file: fileOf("view-jobs") })
+  const viewJobs = new ViewJobs({
+    ...jobDeps,
+    sizes: base.sizes,
+    functions,
+    coordinator,
+    random: base.ports.random,
+    file: fileOf("view-jobs"),
+  })
   return {
     scrubMessages: shared.messages,
     omittedRows,

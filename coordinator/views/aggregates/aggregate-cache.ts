@@ -377,9 +377,9 @@ function groupKeyOf({ aggregator, depth }: CachedView, key: Buffer, clustering: 
 }
 
 /**
- * Returns a text that changes when the table's columns do. Every schema change creates new TableSchema objects for all
+ * Returns a text that changes with the table's columns or their compiler. Every schema change creates new TableSchema objects for all
  * tables, so the cache compares this text to survive unrelated changes.
  */
 function columnsText({ descriptor }: TableSchema): string {
-  return JSON.stringify([descriptor.columns, descriptor.droppedColumns])
+  return JSON.stringify([descriptor.columns, descriptor.droppedColumns, descriptor.featureLevel])
 }

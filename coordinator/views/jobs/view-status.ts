@@ -33,6 +33,7 @@ import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport, ViewReport } from "./node-reports.ts"
 import { nodeName } from "../../cluster/node-names.ts"
 import { totalSize } from "../state/view-sizes.ts"
+import { outdatedAdvice } from "./view-rebuilds.ts"
 import { releaseOf } from "./view-release.ts"
 
 /**
@@ -102,7 +103,7 @@ export function viewStatus(
     guarantee: guaranteeOf(view, snapshot.schema),
     semantics: semanticsOf(view.view),
     release: releaseOf(view.descriptor, (baseTableOf(snapshot, view) as TableSchema).descriptor),
-    replacement_job: rebuild?.kind === "replace" ? jobId("build", rebuild.head) : null,
+    replacement_job: rebuild?.kind === "replace" || rebuild?.isAutomatic === true ? jobId("build", rebuild.head) : null,
     stage_error: stageError(snapshot, results, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,
@@ -162,9 +163,9 @@ export function aggregationStatus(
       ? stuck
       : overflows(view)
         ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
-        : isFillingView(view)
-          ? wrongBucketWarning(view, schemaDescriptor)
-          : advice.of(view, schema, keyspace),
+        : ((isFillingView(view) ? wrongBucketWarning(view, schemaDescriptor) : null) ??
+          outdatedAdvice(view.descriptor) ??
+          (isFillingView(view) ? null : advice.of(view, schema, keyspace))),
   }
 }
 

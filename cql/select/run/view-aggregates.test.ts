@@ -1,4 +1,5 @@
 import { expect, test } from "vitest"
+import { withExamined } from "../../lifecycle/recompile-view.ts"
 import { SchemaSandbox } from "../../schema/testing-schema.ts"
 import { viewAggregates } from "./view-aggregates.ts"
 
@@ -41,4 +42,27 @@ test("only a view of an earlier release calls a user-defined lower", () => {
   )
   expect(called).toEqual(["system.max(system.lower(s))", "system.max(system.lower(s))", "system.max(ks.lower(s))"])
   expect([before.view?.needsSqlViews, after.view?.needsSqlViews]).toEqual([undefined, true])
+})
+
+test("a view that calls a user-defined lower is not compiled again to call the native one", () => {
+  const sandbox = newSandbox()
+  sandbox.run("CREATE MATERIALIZED VIEW ks.v AS SELECT max(lower(s)) FROM ks.t")
+  const earlier = JSON.stringify(sandbox.descriptor, (name, value) => (name === "callsNative" ? undefined : value))
+  const refusalAfter = (...statements: string[]): string | undefined => {
+    sandbox.descriptor = JSON.parse(earlier)
+    for (const text of statements) sandbox.run(text)
+    const { schema, descriptor, nowMicros, functions } = sandbox
+    const context = {
+      schema,
+      nowMicros,
+      newUuid: () => crypto.randomUUID(),
+      functions: { ...functions, featureLevel: 13 },
+    }
+    sandbox.descriptor = withExamined(descriptor, sandbox.table("v"), context)
+    return sandbox.table("v").recompilation?.refusal
+  }
+  expect(refusalAfter()).toBeUndefined()
+  expect(
+    refusalAfter("CREATE FUNCTION ks.lower (s text) CALLED ON NULL INPUT RETURNS text LANGUAGE java AS 'return s;'"),
+  ).toBe("it would call the native function lower instead of the user-defined one")
 })

@@ -21,6 +21,7 @@ import { resultMetadata } from "../../terms/result-metadata.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/views/view-parts.ts"
 import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/views/view-maintenance.ts"
+import { awaitsRefresh } from "./outdated-views.ts"
 
 const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
@@ -76,6 +77,7 @@ function buildsVersion(
   view: TableSchema,
 ): boolean {
   const changesRows = !isDryRun && (action === "refresh" || !maintenanceOf(view).isDeferred)
+  if (action === "refresh" && !isDryRun && where.length === 0 && awaitsRefresh(view.descriptor)) return true
   if (isConcurrent !== true && !(changesRows && hasHiddenTables(view) && !isImmediate(view))) return false
   if (!isDryRun && where.length === 0 && limits.concurrency === undefined) return true
   throw new InvalidRequestError(

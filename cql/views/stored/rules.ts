@@ -1,9 +1,8 @@
 // Brings views up to the current version of the rules by which their rows are derived (`ViewDescriptor.rules`). Version
 // 2 applies IS NOT NULL outside the key (not-null-conditions.ts), and groups and joins by value (keys-by-value.ts).
 //
-// The current rules are expressed as a transformation of a finished descriptor. CREATE, the rebuild of an existing view
-// and the restore of a backup all apply the same transformation. A view is affected by the rules exactly if the
-// transformation changes it.
+// The current rules are expressed as a transformation of a finished descriptor, which CREATE applies last. A stored view
+// follows earlier rules exactly if the transformation changes it.
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { refuseStaticCondition } from "./source.ts"
@@ -81,20 +80,6 @@ export function checkAlteredRules(
     `Materialized view ${after.keyspace}.${after.name} now has an option that Cassandra lacks, so IS NOT NULL on ` +
       `${namesOf(ignored)} applies once the view has been rebuilt in the background`,
   ]
-}
-
-/**
- * Returns a log message about the conditions in an existing view's definition that cannot be applied, or null if there
- * are none.
- */
-export function unappliedConditions(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
-  const base = tableWithId(keyspace, (table.view as ViewDescriptor).baseTable)
-  const statics = ignoredColumns(table, base).filter(({ kind }) => kind === "static")
-  if (statics.length === 0 || isCassandraView(table, base)) return null
-  return (
-    `Materialized view ${table.keyspace}.${table.name} ignores IS NOT NULL on static column ${namesOf(statics)}: ` +
-    "it also shows the rows of partitions in which that is null"
-  )
 }
 
 function joinWarnings(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {

@@ -91,7 +91,7 @@ export function asCopy(
   }))
 }
 
-/** The inverse of `asCopy`. It also accepts the copies of rule-copies.ts, whose parts belong to the visible view. */
+/** The inverse of `asCopy`. It also accepts a copy of the previous release whose tables are parts of the visible view. */
 export function asVisible(version: Version, owner: TableDescriptor): TableDescriptor[] {
   const root = version[0] as TableDescriptor
   return version.map((table) => {
@@ -153,7 +153,7 @@ export function withRefresh(schema: SchemaDescriptor, view: TableDescriptor, now
 }
 
 /** A refresh leaves the views on this one in place. Their result table follows the new version after the switch. */
-function withoutSharedResult(version: Version): TableDescriptor[] {
+export function withoutSharedResult(version: Version): TableDescriptor[] {
   return version.filter(({ stage }) => stage?.source !== version[0]?.id || stage?.isForIndexes === true)
 }
 
@@ -169,14 +169,23 @@ export function withSwitched(before: KeyspaceDescriptor, head: TableDescriptor):
   const switched = owners.flatMap((owner) => {
     const next = asVisible(versionOf(keyspace, owner, "successor"), owner).map(withBuiltIndexes)
     const old = isRefresh ? withoutSharedResult(versionOf(keyspace, owner)) : versionOf(keyspace, owner)
-    for (const { id, name } of isRefresh ? old : [])
-      moved.set(id, (next.find((each) => each.name === name) as TableDescriptor).id)
+    // A recompiled view may lack a table of the old version, which no other view reads then.
+    for (const { id, name } of isRefresh ? old : []) moved.set(id, next.find((each) => each.name === name)?.id ?? id)
     return [...next, ...asCopy(old, "predecessor", { innerOf: (next[0] as TableDescriptor).id })]
   })
   const readers = withReplaced(keyspace, switched, [])
     .tables.filter((table) => table.view?.copy !== "predecessor" && sourceIdsOf(table).some((id) => moved.has(id)))
     .map((table) => renumbered(table, moved))
   return withReplaced(keyspace, [...switched, ...readers], [...switched, ...readers])
+}
+
+/** Gives all views their latest version, and removes their copies. This is valid only if the views have no rows yet. */
+export function withLatestVersions(schema: SchemaDescriptor): SchemaDescriptor {
+  const keyspaces = schema.keyspaces.map((stored) => {
+    const heads = stored.tables.filter(({ id, view }) => view?.rebuild?.head === id)
+    return withoutCopies(withoutCopies(heads.reduce(withSwitched, stored), "successor"), "predecessor")
+  })
+  return { ...schema, keyspaces }
 }
 
 function withBuiltIndexes(table: TableDescriptor): TableDescriptor {

@@ -62,6 +62,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The view {{ $labels.keyspace }}.{{ $labels.view }} fails to fill its table. See stage_error in system_views.view_status."
+      - alert: BelvedereViewOutdated
+        expr: max by (keyspace, view) (belvedere_view_outdated{$PODS}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The view {{ $labels.keyspace }}.{{ $labels.view }} lacks the corrections of this release. See advice in system_views.view_status."
       - alert: BelvedereClockSkew
         expr: abs(belvedere_endpoint_clock_skew_seconds{$PODS}) >= 2
         for: 5m
