@@ -22,11 +22,7 @@ const OPENINGS: Readonly<Record<string, Opening>> = {
   "with a node replaced": replace,
 }
 const ARCHIVES = allArchives()
-/** During ALTER KEYSPACE, a replacement waits for the dead node itself to reach a feature level that 0.2.0 lacks. */
-const STUCK_CASE = "2aff1fc-altering,with a node replaced"
-const CASES = ARCHIVES.flatMap((archive) => Object.keys(OPENINGS).map((opening) => [archive, opening] as const)).filter(
-  (each) => each.join() !== STUCK_CASE,
-)
+const CASES = ARCHIVES.flatMap((archive) => Object.keys(OPENINGS).map((opening) => [archive, opening] as const))
 /** It shares no factor with the number of openings, so each sample has all of them. */
 const SAMPLE_STEP = 7
 const APART_MS = 120_000
