@@ -49,6 +49,8 @@ test.for(everyNth(CASES, SAMPLE_STEP))("%s opens %s", async ([archive, opening])
     cluster.running.map(({ node }) => `${addressOf(node)} normal`).sort(),
   )
 
+  for (const { node, metadata } of cluster.running) expect(metadata.current().isUpgraded, `node ${node}`).toBe(true)
+
   const session = new ViewSession(cluster)
   // Reads at ONE do no read repair, so they show what each replica holds.
   const expectOnAll = async (query: string, expected: readonly string[]): Promise<void> => {
