@@ -1,4 +1,4 @@
-// The content of the archive level4-views: one view of each kind that needs feature level 4.
+// The content of the archive level4-views: one view of each kind that release 0.3.0 added.
 
 export const SQL_TABLES = [
   "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",

@@ -20,7 +20,7 @@ export interface FunctionContext {
    * (materialized_view_extensions_enabled). Defaults to false.
    */
   readonly hasViewExtensions?: boolean
-  /** The node's feature level, which new views record. Absent outside a node. */
+  /** The number of the node's release, which new views record. Absent outside a node. */
   readonly featureLevel?: number
   /** True while the expressions of a view's definition are compiled. */
   readonly isViewDefinition?: boolean

@@ -167,7 +167,7 @@ test.each([
   expect(() => strict.select(query)).toThrow(message)
 })
 
-test("a HAVING clause that only SQL's type rules accept needs the feature level", () => {
+test("a HAVING clause that only SQL's type rules accept is flagged in the descriptor", () => {
   const flags = ["1", "1.5"].map((bound, at) => {
     box.run(`CREATE MATERIALIZED VIEW g${at} AS SELECT k, count(*) FROM t GROUP BY k HAVING count(*) > ${bound}`)
     return box.tableSchema(`g${at}`).view?.needsSqlViews

@@ -104,7 +104,7 @@ export interface TableDescriptor {
   /** The view definition if this table is a materialized view, and null otherwise. */
   readonly view: ViewDescriptor | null
   /**
-   * The feature level of the node that compiled this view or result table. This stamp is absent
+   * The number of the release that compiled this view or result table. This stamp is absent
    * from views of Cassandra's own kind. Other stored views may lack it too, and then keep their earlier plan.
    */
   readonly featureLevel?: number

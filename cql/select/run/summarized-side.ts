@@ -5,7 +5,7 @@
 // That holds if every other side has at most one row in a partition, and no condition tests single joined rows.
 //
 // INVARIANT: the result depends only on the descriptors, because coordinators and replicas must agree on the aggregates
-// and their order. Changing it for an existing view needs a feature level.
+// and their order. Changing it for an existing view must wait for the upgrade gate.
 import { joinSides, sideIndex } from "../../../data/views/join-sides.ts"
 import type { ColumnSchema, Schema, TableSchema } from "../../../data/schema/schema.ts"
 import { rowsTable } from "../../../data/schema/shown-table.ts"

@@ -3,7 +3,7 @@ import type { FunctionContext } from "../../functions/context.ts"
 import { hasCurrentPlan } from "../../../data/views/view-semantics.ts"
 
 /**
- * Records the compiler's feature level in the tables that it has added, whose ids begin at `firstId`. `origin` is the view
+ * Records the compiler's release in the tables that it has added, whose ids begin at `firstId`. `origin` is the view
  * that they copy or index, whose rows they must keep.
  */
 export function withStamps(
