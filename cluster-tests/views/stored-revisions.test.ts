@@ -131,3 +131,22 @@ test("a view of release 0.5.0 tells the zeros in arrays apart, also for new view
   for (const rest of ["v", "w", "w WHERE z = [0.0]"])
     expect(await session.rows(`SELECT x FROM k.${rest}`)).toEqual([{ x: false }])
 })
+
+test.for([
+  "SELECT p, lower(chr(200 + a)) AS x FROM k.t",
+  "SELECT p, lower(chr(200 + a)) AS x FROM k.t PRIMARY KEY (x, p)",
+  "SELECT p, max(lower(chr(200 + a))) AS x FROM k.t GROUP BY p",
+  "SELECT p, chr(200 + a) AS x FROM k.t WHERE chr(200 + a) NOT ILIKE 'é'",
+  "SELECT p, chr(200 + a) AS x FROM k.t WHERE initcap(chr(232 + a)) = 'é'",
+])("in a view of release 0.8.0 only ASCII letters have a case, also for new views on it: %s", async (query) => {
+  const session = await withEdited(query, (field, value) => (field === "hasFullRanges" ? undefined : value))
+  await create(session, "w", "SELECT p, x, lower(x) AS y FROM k.v WHERE lower(x) = 'é'")
+  expect(await session.rows("SELECT x FROM k.v")).toEqual([{ x: "É" }])
+  expect(await session.rows("SELECT x, y FROM k.w")).toEqual([{ x: "É", y: "é" }])
+})
+
+test("in a view of release 0.8.0, floor() fails before 1970", async () => {
+  const query = "SELECT p, floor(to_timestamp(-b), 1y) AS x FROM k.t"
+  const session = await withEdited(query, (field, value) => (field === "hasFullRanges" ? undefined : value))
+  await expect(session.rows("SELECT x FROM k.v")).rejects.toThrow("data_exception")
+})

@@ -43,6 +43,7 @@ export function compileOverClock(
   const {
     isRevised: _isRevised,
     equatesZeros: _equatesZeros,
+    hasFullRanges: _hasFullRanges,
     zones: _zones,
     ...computation
   } = computationOf(node, scope)

@@ -18,7 +18,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
-import { NESTED_ZEROS, type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
+import { FULL_RANGES, NESTED_ZEROS, type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
 import { withoutValues } from "../functions/sql/errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
@@ -169,6 +169,7 @@ export function revisionOf(node: Selectable, table: TableSchema): Revision {
         {
           isRevised: true,
           ...(revisions.has(NESTED_ZEROS) && { equatesZeros: true }),
+          ...(revisions.has(FULL_RANGES) && { hasFullRanges: true }),
           zones: Object.fromEntries(usedZones),
         },
       ])

@@ -8,7 +8,7 @@ import { unpackTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { commonType } from "../functions/common-type.ts"
-import { inViews, revised, underSql } from "../functions/semantics.ts"
+import { inViews, revised, underSql, usesFullRanges } from "../functions/semantics.ts"
 import { isArrayType, unpackArray } from "../functions/sql/arrays.ts"
 import { revisedOrder } from "../functions/sql/sort-keys.ts"
 import { asciiLower } from "../functions/sql/text-functions.ts"
@@ -125,7 +125,7 @@ export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, com
   const constant = compiler.terms[pattern[0]?.term ?? -1]?.constant
   const hasBackslash = pattern.length === 1 && constant?.includes("\\") !== false
   const escape = underSql(compiler.context, "LIKE without ESCAPE", () => (hasBackslash ? "\\" : null)) ?? ""
-  const fold = ignoresCase ? (underSql(compiler.context, "ILIKE", () => asciiLower) ?? lowerCase) : undefined
+  const fold = ignoresCase ? caseFolding(compiler) : undefined
   // An invalid constant pattern fails the statement, even if there are no rows.
   matcherOf(
     pattern.map(({ term }) => compiler.terms[term ?? -1]?.constant ?? null),
@@ -143,6 +143,10 @@ export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, com
     const value = subject.evaluate(scope)
     return value === null ? null : (matcher(scope)?.(asBuffer(value).toString()) ?? null)
   }
+}
+
+function caseFolding({ context }: OperandCompiler): (text: string) => string {
+  return context.semantics !== "sql" || usesFullRanges(context) ? lowerCase : asciiLower
 }
 
 export function containsTest(

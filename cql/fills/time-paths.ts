@@ -77,12 +77,13 @@ export function composed(steps: readonly Step[]): Computation & Pick<ComputedCol
     node = replaceColumns(step.node, () => (step.node.kind === "arithmetic" ? asOperand(operand) : operand))
     semantics = step.semantics
   }
-  const { isRevised, zones } = mergedRevision(steps.map(({ view }) => view))
+  const { isRevised, hasFullRanges, zones } = mergedRevision(steps.map(({ view }) => view))
   return {
     text: expressionCql(node),
     sources: [0],
     ...(semantics === "sql" && { semantics }),
     ...(isRevised && { isRevised }),
+    ...(hasFullRanges && { hasFullRanges }),
     ...(zones && { zones }),
     ...(steps.some(({ view }) => view.computed?.some(({ isCorrected }) => isCorrected)) && { isCorrected: true }),
   }

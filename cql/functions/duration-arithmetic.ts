@@ -59,6 +59,25 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   return floor > from ? floor : from
 }
 
+/** Like `floorTime` from 1970, but n is negative for an earlier time. Throws InvalidRequestError. */
+export function floorAnyTime(ms: bigint, duration: DurationValue): bigint {
+  if (ms >= 0n) return floorTime(ms, duration, 0n)
+  rejectNegative(duration)
+  const { months, days, nanoseconds } = duration
+  const step = BigInt(days) * MS_PER_DAY + nanoseconds / NANOSECONDS_PER_MS
+  if (months === 0) return step === 0n ? ms : ms - (((ms % step) + step) % step)
+  const back = (steps: number): bigint => addMonths(0n, -steps * months) - BigInt(steps) * step
+  const { year, month } = civilDate(splitDays(ms).days)
+  // The months alone reach the time in `high` steps.
+  let [low, high] = [1, Math.ceil(((1970 - year) * 12 + 1 - month) / months)]
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    if (back(middle) > ms) low = middle + 1
+    else high = middle
+  }
+  return back(low)
+}
+
 /** Rounds a time of day, in nanoseconds, down to a multiple of `duration`. Throws InvalidRequestError. */
 export function floorTimeOfDay(nanoseconds: bigint, duration: DurationValue): bigint {
   rejectNegative(duration)

@@ -22,6 +22,8 @@ export interface SemanticRules {
   readonly isUnrevised?: boolean | undefined
   /** True for the expressions that are stored without `equatesZeros`, in whose arrays and rows -0.0 is less than 0.0. */
   readonly keepsZerosApart?: boolean | undefined
+  /** True for the expressions that were stored before release 0.9.0 (`Revision.hasFullRanges`). */
+  readonly keepsNarrowRanges?: boolean | undefined
   /** If present, collects the names of the constructs that release 0.4.0 lacks, or computes differently. */
   readonly revisions?: Set<string> | undefined
   /** The stored rules of time zones. Others are read from Node.js. */
@@ -30,10 +32,12 @@ export interface SemanticRules {
   readonly usedZones?: Map<string, string> | undefined
 }
 
-export type StoredRules = Pick<SemanticRules, "isUnrevised" | "keepsZerosApart" | "zones">
+export type StoredRules = Pick<SemanticRules, "isUnrevised" | "keepsZerosApart" | "keepsNarrowRanges" | "zones">
 
 /** The construct among the `revisions` that `Revision.equatesZeros` records. */
 export const NESTED_ZEROS = "zeros within arrays and rows"
+/** The construct among the `revisions` that `Revision.hasFullRanges` records. */
+export const FULL_RANGES = "letters beyond ASCII, and times before 1970"
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
 export function underSql<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
@@ -63,9 +67,19 @@ export function revised<T>(rules: SemanticRules, construct: string, find: () => 
   return found
 }
 
+/** Whether a function under 'sql' covers all letters, or all times. If so, notes that among the `revisions`. */
+export function usesFullRanges(rules: SemanticRules): boolean {
+  return revised(rules, FULL_RANGES, () => rules.keepsNarrowRanges !== true || null) !== null
+}
+
 /** Returns the rules under which stored expressions keep their results. */
-export function storedRules({ isRevised, equatesZeros, zones }: Revision): StoredRules {
-  return { isUnrevised: isRevised !== true, keepsZerosApart: equatesZeros !== true, zones }
+export function storedRules({ isRevised, equatesZeros, hasFullRanges, zones }: Revision): StoredRules {
+  return {
+    isUnrevised: isRevised !== true,
+    keepsZerosApart: equatesZeros !== true,
+    keepsNarrowRanges: hasFullRanges !== true,
+    zones,
+  }
 }
 
 /** Returns the revision that covers all of these. */
@@ -75,6 +89,7 @@ export function mergedRevision(revisions: readonly Revision[]): Revision {
   return {
     isRevised: true,
     ...(revisions.some(({ equatesZeros }) => equatesZeros) && { equatesZeros: true }),
+    ...(revisions.some(({ hasFullRanges }) => hasFullRanges) && { hasFullRanges: true }),
     ...(zones.length > 0 && { zones: Object.fromEntries(zones) }),
   }
 }

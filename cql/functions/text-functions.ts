@@ -4,14 +4,26 @@ import { Buffer } from "../../runtime/pure.ts"
 import { LOWER_CASE_RUNS, UPPER_CASE_RUNS } from "./case-mappings.ts"
 import { type Overload, type ScalarFunction, native } from "./function.ts"
 import { asBuffer } from "../../data/support/bytes.ts"
+import { isWordCharacter } from "./word-characters.ts"
 
 export const lowerCase = caseMapper(LOWER_CASE_RUNS)
+const upperCase = caseMapper(UPPER_CASE_RUNS)
 
 export function textFunctions(): [string, readonly Overload[]][] {
   return [
     ["lower", [caseFunction("lower", lowerCase)]],
-    ["upper", [caseFunction("upper", caseMapper(UPPER_CASE_RUNS))]],
+    ["upper", [caseFunction("upper", upperCase)]],
   ]
+}
+
+/** Maps the first character of each word to upper case, and the others to lower case. */
+export function initialCapitals(text: string): string {
+  let [mapped, isInWord] = ["", false]
+  for (const character of text) {
+    mapped += isInWord ? lowerCase(character) : upperCase(character)
+    isInWord = isWordCharacter(character)
+  }
+  return mapped
 }
 
 function caseFunction(name: string, map: (text: string) => string): ScalarFunction {

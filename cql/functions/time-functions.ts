@@ -10,9 +10,16 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/types/cql-type.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
 import { DURATION } from "../../data/types/times.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "./context.ts"
-import { checkDayPrecision, checkMillisecondPrecision, floorTime, floorTimeOfDay } from "./duration-arithmetic.ts"
+import {
+  checkDayPrecision,
+  checkMillisecondPrecision,
+  floorAnyTime,
+  floorTime,
+  floorTimeOfDay,
+} from "./duration-arithmetic.ts"
 import { type Overload, type ScalarFunction, native, scalar } from "./function.ts"
 
 const TIMEUUID = native("timeuuid")
@@ -157,14 +164,15 @@ const toUnixTimestamp: Family = (name) => [
 
 /**
  * The overloads of floor(), which rounds a time down to a whole number of durations after a start time. The start
- * defaults to the epoch.
+ * defaults to the epoch, in which case `fromEpoch` rounds.
  */
-function floorFunctions(): ScalarFunction[] {
+function floorFunctions(fromEpoch: (ms: bigint, duration: DurationValue) => bigint): ScalarFunction[] {
   const ofTime = (type: CqlType, decode: (value: Buffer) => bigint): ScalarFunction[] => {
     const floor = ([time, duration, start]: readonly Buffer[]): Buffer => {
       const length = decodeDuration(duration as Buffer)
       checkMillisecondPrecision(length)
-      return encodeMs(floorTime(decode(time as Buffer), length, start === undefined ? 0n : decodeMs(start)))
+      const ms = decode(time as Buffer)
+      return encodeMs(start === undefined ? fromEpoch(ms, length) : floorTime(ms, length, decodeMs(start)))
     }
     return [
       scalar("floor", [type, DURATION_TYPE], TIMESTAMP, floor),
@@ -174,7 +182,8 @@ function floorFunctions(): ScalarFunction[] {
   const ofDate = ([date, duration, start]: readonly Buffer[]): Buffer => {
     const length = decodeDuration(duration as Buffer)
     checkDayPrecision(length)
-    return encodeDate(floorTime(decodeDateMs(date as Buffer), length, start === undefined ? 0n : decodeDateMs(start)))
+    const ms = decodeDateMs(date as Buffer)
+    return encodeDate(start === undefined ? fromEpoch(ms, length) : floorTime(ms, length, decodeDateMs(start)))
   }
   return [
     ...ofTime(TIMEUUID, uuidMs),
@@ -187,6 +196,13 @@ function floorFunctions(): ScalarFunction[] {
       return out
     }),
   ]
+}
+
+/** Returns floor(time, duration) for a timeuuid, timestamp or date that may be before 1970, and null for other types. */
+export function floorOfAnyTime(type: CqlType): ScalarFunction | null {
+  const takes = ({ argumentTypes: [time, ...rest] }: ScalarFunction): boolean =>
+    rest.length === 1 && time !== TIME && typeName(time as CqlType) === typeName(type)
+  return floorFunctions(floorAnyTime).find(takes) ?? null
 }
 
 /** Returns the time functions by name, under both their Cassandra 5.0 names and the older names without underscores. */
@@ -206,7 +222,7 @@ export function timeFunctions(): [string, readonly Overload[]][] {
     ...both("current_time", (name) => [current(name, TIME, encodeTimeOfDay)]),
     ...both("min_timeuuid", (name) => [boundary(name, 0n, 0x80)]),
     ...both("max_timeuuid", (name) => [boundary(name, BigInt(STEPS_PER_MS - 1), 0x7f)]),
-    ["floor", floorFunctions()],
+    ["floor", floorFunctions((ms, duration) => floorTime(ms, duration, 0n))],
     ...both("to_date", toDate),
     ...both("to_timestamp", toTimestamp),
     ...both("to_unix_timestamp", toUnixTimestamp),

@@ -28,7 +28,7 @@ export type ViewFunction = (call: Call) => CqlFunction
  * Returns the function for a call, or null to leave the call to CQL's function of that name. Under 'sql' it must return null
  * wherever that function has PostgreSQL's result, because CREATE warns about all other calls in a view under 'cql'.
  */
-export type SqlOverload = (call: Call) => CqlFunction | null
+export type SqlOverload = (call: Call, rules: SemanticRules) => CqlFunction | null
 
 export const TEXT = native("text")
 export const INT = native("int")

@@ -9,10 +9,10 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { conditionOf } from "../language/conditions.ts"
 import type { StandIn } from "../plan.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { columnsIn, expressionCql, nodesIn } from "../terms/expression-tree.ts"
+import { columnsIn, nodesIn } from "../terms/expression-tree.ts"
 import { constructWarnings } from "../views/emit/differences.ts"
 import { type StoredExpression, storedExpressions } from "../views/emit/stored-expressions.ts"
-import { KEEP_NULLS, earlyDateWarnings } from "../views/place/warning-texts.ts"
+import { KEEP_NULLS } from "../views/place/warning-texts.ts"
 import { type Select, isReference } from "../views/query/query.ts"
 import { identityOfSet } from "./identity.ts"
 import { mayBeNull, mayLoseNulls } from "./lost-nulls.ts"
@@ -89,10 +89,7 @@ function adviceFor(query: Select, view: TableSchema, read: readonly Selectable[]
     differences,
   }
   for (const node of read) orRefusal(() => new SelectableCompiler(shown, inSql).compile(node))
-  const ofDates = (calls.includes("floor") ? stored : []).flatMap(({ node, table }) =>
-    earlyDateWarnings([node], { ...table, name: view.name }, schema, expressionCql),
-  )
-  return [...constructWarnings(view.name, [...differences].filter(isUsed)), ...new Set(ofDates)]
+  return constructWarnings(view.name, [...differences].filter(isUsed))
 }
 
 function expressionsBehind({ descriptor }: TableSchema, schema: Schema): StoredExpression[] {

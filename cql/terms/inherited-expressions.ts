@@ -8,10 +8,12 @@ export interface Inherited {
   readonly semantics: ViewSemantics
   readonly isUnrevised?: true
   readonly keepsZerosApart?: true
+  readonly keepsNarrowRanges?: true
 }
 
 const UNREVISED = "sql$unrevised"
 const ZEROS_APART = "sql$zeros_apart"
+const NARROW_RANGES = "sql$narrow_ranges"
 
 /** Returns an expression that means what `node` meant under 'sql' in release 0.4.0. */
 export function unrevised(node: Selectable): Selectable {
@@ -20,12 +22,14 @@ export function unrevised(node: Selectable): Selectable {
 
 /** Returns an expression that means under `outer` what `node` means under its own semantics. */
 export function inherit(
-  { node, semantics, isUnrevised, keepsZerosApart }: Inherited,
+  { node, semantics, isUnrevised, keepsZerosApart, keepsNarrowRanges }: Inherited,
   outer: ViewSemantics,
 ): Selectable {
   if (isUnrevised === true) return unrevised(node)
   if (keepsZerosApart === true)
     return { kind: "function", name: { keyspace: null, name: ZEROS_APART }, arguments: [node] }
+  if (keepsNarrowRanges === true)
+    return { kind: "function", name: { keyspace: null, name: NARROW_RANGES }, arguments: [node] }
   if (semantics === outer || node.kind === "column") return node
   return { kind: "function", name: { keyspace: null, name: `${semantics}$` }, arguments: [node] }
 }
@@ -37,6 +41,8 @@ export function inheritedIn(call: Selectable): Inherited | null {
     return { node: call.arguments[0] as Selectable, semantics: "sql", isUnrevised: true }
   if (call.name.name === ZEROS_APART)
     return { node: call.arguments[0] as Selectable, semantics: "sql", keepsZerosApart: true }
+  if (call.name.name === NARROW_RANGES)
+    return { node: call.arguments[0] as Selectable, semantics: "sql", keepsNarrowRanges: true }
   const semantics = call.name.name === "cql$" ? "cql" : call.name.name === "sql$" ? "sql" : null
   return semantics === null ? null : { node: call.arguments[0] as Selectable, semantics }
 }

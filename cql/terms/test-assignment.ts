@@ -187,6 +187,7 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     corrections: context.corrections,
     isUnrevised: context.isUnrevised,
     keepsZerosApart: context.keepsZerosApart,
+    keepsNarrowRanges: context.keepsNarrowRanges,
     revisions: context.revisions,
     zones: context.zones,
     usedZones: context.usedZones,

@@ -73,6 +73,11 @@ export interface Revision {
   readonly isRevised?: true
   /** Set if they compare floating-point numbers within arrays or rows. Without it -0.0 is less than 0.0 there. */
   readonly equatesZeros?: true
+  /**
+   * Set since release 0.9.0 if they map the case of letters, or call floor() of a time without a start. Without it only
+   * ASCII letters have a case, and floor() fails before 1970.
+   */
+  readonly hasFullRanges?: true
   /** The rules of the time zones that they name, by name in lower case (cql/functions/time/zone-rules.ts). */
   readonly zones?: Readonly<Record<string, string>>
 }

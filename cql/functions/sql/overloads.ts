@@ -1,14 +1,12 @@
 // The functions that differ from CQL's under the semantics 'sql', by name. The registry tries them before any other.
 import { sqlToChar, timeOfText } from "../format/template-functions.ts"
-import type { CqlFunction } from "../function.ts"
 import { convertToJson } from "../json/build-functions.ts"
 import { NULLS_FIRST_KEY, NULLS_LAST_KEY, wrappingLengths } from "../key-functions.ts"
-import type { SemanticRules } from "../semantics.ts"
 import { SINGLE_VALUE, sqlSingleValue } from "../single-value.ts"
 import { makeTimestampInZone } from "../time/constructors.ts"
 import { REVISED_TIME_FUNCTIONS } from "../time/revised-functions.ts"
 import { atTimeZone, sqlDateTrunc } from "../time/zone-functions.ts"
-import type { Call, SqlOverload } from "../view-function-call.ts"
+import type { SqlOverload } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
 import { SQL_NUMBER_FUNCTIONS } from "./number-functions.ts"
 import { ORDERED_FUNCTIONS } from "./ordered-functions.ts"
@@ -24,10 +22,8 @@ export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, S
   ["date_part", (call) => (call.isQualified === true ? datePart(call, true) : null)],
 ])
 
-type RevisedOverload = (call: Call, rules: SemanticRules) => CqlFunction | null
-
 /** The same, for the functions that still had their result under 'cql' in release 0.4.0. */
-export const REVISED_OVERLOADS: ReadonlyMap<string, RevisedOverload> = new Map<string, RevisedOverload>([
+export const REVISED_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
   ["timezone", atTimeZone],
   ["date_trunc", sqlDateTrunc],
   ["make_timestamptz", makeTimestampInZone],

@@ -1,12 +1,13 @@
-// PostgreSQL's functions on texts and arrays, with the collation "C", in which only ASCII letters have a case. A list or a
-// set is an array.
+// PostgreSQL's functions on texts and arrays. A list or a set is an array.
 import type { CqlType } from "../../../data/types/cql-type.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 import { addedCast } from "../added-casts.ts"
 import { castFunction } from "../cast.ts"
 import type { ScalarFunction } from "../function.ts"
+import { usesFullRanges } from "../semantics.ts"
 import { charLength, checkSize, concat } from "../string-functions.ts"
+import { initialCapitals } from "../text-functions.ts"
 import {
   type Call,
   INT,
@@ -47,8 +48,9 @@ export const ADDED_TEXT_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<s
 
 /** The functions whose namesakes in CQL have other results. */
 export const SQL_TEXT_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
-  ["lower", mapping(asciiLower)],
-  ["upper", mapping(asciiUpper)],
+  ["lower", (call, rules) => (usesFullRanges(rules) ? null : mapping(asciiLower)(call))],
+  ["upper", (call, rules) => (usesFullRanges(rules) ? null : mapping(asciiUpper)(call))],
+  ["initcap", (call, rules) => (usesFullRanges(rules) ? mapping(initialCapitals)(call) : null)],
   ["concat", (call) => (isPrintedAsInCql(call) ? null : concat(call, false, printer))],
   ["concat_ws", (call) => (isPrintedAsInCql(call) ? null : concat(call, true, printer))],
 ])

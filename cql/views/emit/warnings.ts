@@ -12,7 +12,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { groupsDefinition } from "../../select/run/view-aggregates.ts"
 import { columnsIn, expressionCql, replaceColumns, selectorName } from "../../terms/expression-tree.ts"
 import type { Layout } from "../place/layout.ts"
-import { NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "../place/warning-texts.ts"
+import { NO_GROUP, NO_RANK, nullWarning, overflowWarnings } from "../place/warning-texts.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
 import { isNullableKey } from "../plan/nullable-keys.ts"
@@ -31,10 +31,8 @@ export function tableWarnings(layout: Layout, table: TableDescriptor, schema: Sc
     .filter(([, node]) => !isNullableKey(node))
     .flatMap(([name, node]) => (restricted.has(name) && !from.columnByName.has(name) ? [] : columnsIn(node)))
     .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
-  const terms = keys.map(([, node]) => node)
   return [
     ...nullable.map((name) => nullWarning(view.name, quoteIdentifier(name), groups === undefined ? NO_RANK : NO_GROUP)),
-    ...earlyDateWarnings(terms, { ...from, name: view.name }, schema, expressionCql),
     ...(groups === undefined ? [] : overflowWarnings([...groupsDefinition(view).nodes], view, schema, expressionCql)),
   ]
 }
@@ -58,7 +56,6 @@ export function joinWarnings(definition: JoinDefinition, join: Join, table: Tabl
     ...nullable(nodesOf(clustering)).map((name) =>
       nullWarning(table.name, name, groups === undefined ? NO_RANK : NO_GROUP),
     ),
-    ...earlyDateWarnings(nodesOf(clustering), { ...join.table, name: table.name }, schema, qualifiedCql),
     ...(groups === undefined ? [] : overflowWarnings([...groupsDefinition(view).nodes], view, schema, overTables)),
   ]
 }

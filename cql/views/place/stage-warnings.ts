@@ -4,7 +4,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { equalities, isAmong, isSameExpression } from "../bind/join-keys.ts"
-import { KEEP_NULLS, NO_GROUP, NO_RANK, earlyDateWarnings, nullWarning, overflowWarnings } from "./warning-texts.ts"
+import { KEEP_NULLS, NO_GROUP, NO_RANK, nullWarning, overflowWarnings } from "./warning-texts.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
@@ -34,7 +34,6 @@ export function splitJoinWarnings(block: Block, view: string, schema: Schema): s
     ),
     ...ofNulls(grouped, NO_GROUP),
     ...ofNulls(ranked, NO_RANK),
-    ...earlyDateWarnings([...grouped, ...ranked], rows, schema, qualifiedCql),
     ...overflowWarnings(block.expressions.flatMap(nodesIn), rows, schema, qualifiedCql),
   ]
 }

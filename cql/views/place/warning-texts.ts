@@ -5,7 +5,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
 import { SelectableCompiler, isTerm } from "../../expressions/selectable.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
-import { columnsIn, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
+import { columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
 import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
@@ -20,27 +20,6 @@ export function nullWarning(view: string, column: string, detail: string): strin
     `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. ` +
     `${remedy}, or write WHERE ${column} IS NOT NULL to confirm`
   )
-}
-
-/**
- * Warns about floor() of a date without a third argument. It counts from 1970 and fails for earlier values, which are
- * common among dates. `view` has the view's name, and the columns that the keys read.
- */
-export function earlyDateWarnings(
-  keys: readonly Selectable[],
-  view: TableSchema,
-  schema: Schema,
-  textOf: typeof expressionCql,
-): string[] {
-  return keys.flatMap(nodesIn).flatMap((node) => {
-    if (node.kind !== "function" || node.name.name !== "floor" || node.arguments.length !== 2) return []
-    if (typeOf(node, view, schema) !== "date") return []
-    const started = `floor(${node.arguments.map(textOf).join(", ")}, '1900-01-01')`
-    return [
-      `Materialized view '${view.name}' leaves out dates before 1970, ` +
-        `for which ${textOf(node)} fails. Write an earlier start: ${started}`,
-    ]
-  })
 }
 
 export function overflowWarnings(

@@ -288,13 +288,17 @@ function overSources(computed: ComputedColumn, base: TableSchema): Selectable {
 /** An expression that is inherited from a stored view keeps the results that it has in that view. */
 function asStored(
   node: Selectable,
-  { semantics, isRevised, equatesZeros }: Computation,
+  { semantics, isRevised, equatesZeros, hasFullRanges }: Computation,
   base: TableSchema,
 ): Selectable {
-  if (semantics !== "sql" || equatesZeros === true) return node
+  if (semantics !== "sql") return node
   const current = revisionOf(node, base)
   if (isRevised !== true && current.isRevised === true) return unrevised(node)
-  return current.equatesZeros === true ? inherit({ node, semantics, keepsZerosApart: true }, semantics) : node
+  const ranged =
+    current.hasFullRanges && !hasFullRanges ? inherit({ node, semantics, keepsNarrowRanges: true }, semantics) : node
+  return current.equatesZeros && !equatesZeros
+    ? inherit({ node: ranged, semantics, keepsZerosApart: true }, semantics)
+    : ranged
 }
 
 function baseNode(base: TableSchema, id: ColumnId): Selectable {
