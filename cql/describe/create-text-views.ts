@@ -104,7 +104,7 @@ function definitionLines(table: TableSchema, byId: TableLookup, key: string): st
       ? groupClauses(plan, view, key)
       : plan instanceof Window
         ? rankingClauses(plan, table, key)
-        : [view.includeAllColumns ? ["*"] : (plan as Project).outputs.map((each) => selector(each)), [key]]
+        : [rowSelectors(plan as Project, view), [key]]
   const { whereClause } = view.written?.outer ?? view
   return [
     `SELECT ${selectors.join(", ")}`,
@@ -112,6 +112,10 @@ function definitionLines(table: TableSchema, byId: TableLookup, key: string): st
     ...(whereClause === "" ? [] : [`WHERE ${whereClause}`]),
     ...rest,
   ]
+}
+
+function rowSelectors({ outputs }: Project, { includeAllColumns, listed }: ViewDescriptor): string[] {
+  return includeAllColumns ? ["*"] : (listed?.map(quoteIdentifier) ?? outputs.map((each) => selector(each)))
 }
 
 function groupClauses({ inputs, outputs, groupBy }: Aggregate, { groups, join }: ViewDescriptor, key: string): Clauses {

@@ -22,7 +22,7 @@ import { checkNamedZones } from "./clock/zone-limit.ts"
 import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
 import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 import type { Target } from "./emit/rows.ts"
-import { interfaceOf, listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
+import { interfaceOf, listedColumnsOf, onlyRekeys, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { zoneWarnings } from "./emit/zone-warnings.ts"
@@ -235,25 +235,19 @@ class Compilation implements Sources, Stages {
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
       const tables = tablesIn(statement.query).map(({ name }) => this.named(name).table)
-      const listed = listedColumnsOf(
-        compiled.views[0] as TableDescriptor,
-        selected,
-        tables,
-        !isDirect || order !== undefined,
-      )
-      const keepsText = this.#stored.length > 0 || listed.listed !== undefined
-      this.#draft.add(
-        compiled,
-        keepsText
-          ? {
-              ...listed,
-              ...(this.#hasProvenKey && { provenClustering: key.primaryKey.clustering.length }),
-              ...(order && { order }),
-              ...(columnNames && { columnNames }),
-              queryText: resolver.queryText(),
-            }
-          : {},
-      )
+      const view = compiled.views[0] as TableDescriptor
+      const listed = listedColumnsOf(view, selected, tables, !isDirect || order !== undefined)
+      const text = (): Partial<ViewDescriptor> => ({
+        ...listed,
+        ...(this.#hasProvenKey && { provenClustering: key.primaryKey.clustering.length }),
+        ...(order && { order }),
+        ...(columnNames && { columnNames }),
+        queryText: resolver.queryText(),
+      })
+      const isPlain = this.#stored.length === 0 && isDirect && onlyRekeys(statement, view)
+      const keepsText = !isPlain && (this.#stored.length > 0 || listed.listed !== undefined)
+      const isStar = isPlain && starsOf(statement.query as SelectQuery).length > 0
+      this.#draft.add(compiled, keepsText ? text() : isStar ? { includeAllColumns: true } : listed)
       pushAll(this.#draft.warnings, [...warnings, ...this.#costs])
     } catch (error) {
       if (!(error instanceof InvalidRequestError) || (isDirect && this.#stored.length === 0)) throw error

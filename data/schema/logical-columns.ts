@@ -25,11 +25,12 @@ export function isAddedKey({ name, type }: ColumnDescriptor): boolean {
 }
 
 /**
- * Returns the table for drivers' metadata, in which a column takes the place of its wrapper in the key. Other added
- * columns remain only in the partition key, without which a driver cannot scan the view.
+ * Returns the table for drivers' metadata, which has the key that the view declares. A column takes the place of its
+ * wrapper in the key. Other added columns remain only in the partition key, without which a driver cannot scan the view.
+ * `declaredClustering` is the number of clustering columns in the view's PRIMARY KEY, if the compiler may have added more.
  */
-export function driversTable(table: TableSchema): TableSchema {
-  const shown = shownTable(table)
+export function driversTable(table: TableSchema, declaredClustering = Infinity): TableSchema {
+  const shown = withDeclaredKey(shownTable(table), declaredClustering)
   const { view, descriptor, columnByName } = shown
   if (view === null || descriptor.bareKey === undefined) return shown
   const isAdded = (column: ColumnSchema): boolean => isAddedKey(column) && view.listed?.includes(column.name) === false
@@ -49,6 +50,20 @@ export function driversTable(table: TableSchema): TableSchema {
     })
   }
   return resolveTable({ ...descriptor, columns: [...columns.values()].toSorted((a, b) => a.id - b.id) })
+}
+
+/** The clustering columns that complete a declared key become regular columns, if the view selects them. */
+function withDeclaredKey(table: TableSchema, declaredClustering: number): TableSchema {
+  const { view, descriptor, clustering } = table
+  const added = new Set(clustering.slice(declaredClustering).map(({ id }) => id))
+  if (added.size === 0) return table
+  const columns = descriptor.columns.flatMap((column): ColumnDescriptor[] => {
+    if (!added.has(column.id)) return [column]
+    return view?.listed?.includes(column.name) === false
+      ? []
+      : [{ ...column, kind: "regular", position: -1, reversed: false }]
+  })
+  return resolveTable({ ...descriptor, columns })
 }
 
 /** Returns the type inside a wrapper of one value, or null for any other type. */

@@ -8,6 +8,7 @@ import { OPERATION, type Operation } from "../../coordinator/requests/request-la
 import { copyReadCommand } from "../../data/store/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema/schema.ts"
 import { driversTable } from "../../data/schema/logical-columns.ts"
+import { declaredClusteringOf } from "../../cql/views/plan/shown-key.ts"
 import { annotationRows } from "./annotation-tables.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { EstimateTable } from "./estimate-table.ts"
@@ -197,7 +198,7 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
       new TableDefinitions(
         schema,
         () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
-        (table) => tableRows(driversTable(table), source.snapshot().schema),
+        (table) => tableRows(driversTable(table, declaredClusteringOf(table)), source.snapshot().schema),
       )
     // The cached rows of views depend on the default semantics.
     const tables = { cql: create(), sql: create() }

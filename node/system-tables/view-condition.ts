@@ -3,6 +3,8 @@
 // in a syntax error.
 import { viewOptions } from "../../cql/describe/create-text-options.ts"
 import { lookupIn } from "../../data/views/stages.ts"
+import { constructsIn } from "../../cql/expressions/computation.ts"
+import { storedExpressions } from "../../cql/views/emit/stored-expressions.ts"
 import type { TableSchema, ViewDescriptor, Schema } from "../../data/schema/schema.ts"
 import { isCassandraView } from "../../cql/views/plan/cassandra-views.ts"
 
@@ -29,17 +31,36 @@ const EXPORTED: ReadonlySet<string> = new Set<keyof ViewDescriptor>([
   "canFail",
   "longKeys",
   "equalForms",
+  "semantics",
+  "listed",
+  "isRevised",
+  "equatesZeros",
+  "hasFullRanges",
+  "zones",
 ])
 
 export function exportedCondition(table: TableSchema, schema: Schema): string {
   const view = table.view as ViewDescriptor
   const { whereClause, queryText } = view
   const isPlain = Object.entries(view).every(([name, value]) => value === undefined || EXPORTED.has(name))
-  // The statement does not name its semantics, and only Cassandra's views ignore the default.
-  const keepsSemantics = (): boolean =>
-    schema.viewSemantics === undefined || isCassandraView(table.descriptor, lookupIn(schema)(view.baseTable))
-  if (isPlain && viewOptions(table).length === 0 && keepsSemantics()) return whereClause
+  // A statement without synchronous_updates creates the same rows.
+  const hasOptions = viewOptions(table).some((option) => !option.startsWith("synchronous_updates"))
+  if (isPlain && !hasOptions && keepsMeaning(table, schema)) return whereClause
   // The condition of a last stage is over columns that the compiler made up.
   const isOfUser = whereClause !== "" && (queryText === undefined || !whereClause.includes("$"))
   return isOfUser ? `${whereClause} AND ${INCOMPLETE}` : INCOMPLETE
+}
+
+/** The exported statement names no semantics. It gets Cassandra's if Cassandra accepts it, and otherwise the default. */
+function keepsMeaning({ descriptor }: TableSchema, schema: Schema): boolean {
+  const { semantics, maintenance: _, ...view } = descriptor.view as ViewDescriptor
+  const filters = view.filters.filter(({ operator }) => operator !== "IS NOT NULL")
+  // Cassandra ignores IS NOT NULL outside the key, which a view with `rules` applies.
+  if (isCassandraView({ ...descriptor, view: { ...view, filters } }, lookupIn(schema)(view.baseTable)))
+    return view.rules === undefined
+  if (semantics === schema.viewSemantics) return true
+  if (semantics !== "sql" || view.isRevised === true) return false
+  return storedExpressions(descriptor, schema).every(
+    ({ node, table }) => constructsIn(node, table).differences.size === 0,
+  )
 }

@@ -11,9 +11,12 @@ import type {
 import { shownTable } from "../../../data/schema/shown-table.ts"
 import { findTable } from "../../catalog/edit.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
+import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
+import { starsOf } from "../../language/query-tree.ts"
 import { columnNode, selectorName } from "../../terms/expression-tree.ts"
 import { isSameExpression } from "../bind/join-keys.ts"
+import { isGiven } from "../bind/key.ts"
 import type { Layout } from "../place/layout.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
 import { keyNameOf, keyValue, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
@@ -42,6 +45,19 @@ export function listedColumnsOf(
     )
   const listed = columns.map(({ name }) => name).filter((name) => !name.includes("$") || isOfUser(name))
   return listed.length === columns.length && !isRewritten ? {} : { listed }
+}
+
+/**
+ * Whether a view under 'sql' only selects columns of one table, filters its rows and gives them a PRIMARY KEY. Its
+ * descriptor is then its whole definition, so that it follows ALTER TABLE as a Cassandra-style view does. With `*`, it
+ * also has that view's order of columns.
+ */
+export function onlyRekeys(statement: CreateViewStatement, { view }: TableDescriptor): boolean {
+  const { query, columnNames } = statement
+  const { semantics, written, join, groups, ranking } = view as ViewDescriptor
+  if (semantics !== "sql" || !isGiven(statement) || !("from" in query) || query.from?.form !== "table") return false
+  if (starsOf(query).length > 0 && query.selectors.length > 1) return false
+  return (written ?? join ?? groups ?? ranking ?? columnNames ?? query.orderBy) === undefined
 }
 
 /** Returns a text that is equal for two plans of a view if clients see the same columns, key, masks and options. */

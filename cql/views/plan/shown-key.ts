@@ -1,9 +1,11 @@
-// A view's key in the names that its user knows, for messages.
+// A view's key in the names that its user knows, for messages and drivers.
 import { unwrappedName } from "../../../data/schema/logical-columns.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema/schema.ts"
 import { shownTable } from "../../../data/schema/shown-table.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
+import { RequestError, orRefusal } from "../../errors.ts"
+import type { CreateViewStatement, PrimaryKeyDefinition } from "../../language/ast-schema.ts"
+import { parseStored } from "../../language/parse.ts"
 
 const CONSTANT_KEY = "all$key"
 
@@ -20,6 +22,16 @@ export function shownKeyOf(table: TableSchema): PrimaryKeyDefinition {
     partitionKey,
     clustering: [...new Set(namesOf(shown.clustering))].filter((name) => !partitionKey.includes(name)),
   }
+}
+
+/** Returns the number of clustering columns in the PRIMARY KEY of the view's stored text, if that has one. */
+export function declaredClusteringOf({ view }: TableSchema): number | undefined {
+  if (view?.queryText === undefined) return undefined
+  // A text that no longer parses must not keep drivers from reading the schema.
+  const statement = orRefusal(() => parseStored(`CREATE MATERIALIZED VIEW v AS ${view.queryText}`))
+  if (statement instanceof RequestError) return undefined
+  const { partitionKey, clustering } = (statement as CreateViewStatement).primaryKey
+  return partitionKey.length === 0 ? undefined : clustering.length
 }
 
 export function keyText({ partitionKey, clustering }: PrimaryKeyDefinition): string {

@@ -43,6 +43,7 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
     const own = written?.selectors.find(({ name, text }) => name === rename.from && text === quoteIdentifier(rename.to))
     if (written !== undefined && (groups === undefined || own === undefined)) return { ...table, view: renamed }
     const names = {
+      ...(view.listed && { listed: view.listed.map((name) => (name === rename.from ? rename.to : name)) }),
       ...(written === undefined ? {} : { written: { ...written, selectors: written.selectors.map(renamedName) } }),
       ...(groups === undefined ? {} : { groups: renamedGroups(groups, rename) }),
     }
