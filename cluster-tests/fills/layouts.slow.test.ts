@@ -163,7 +163,9 @@ test.each([
   expect((await session.status())["aggregation"]).toBe("table")
   expect((await session.rows("SELECT x FROM k.history")).map(({ x }) => Number(x))).toEqual(EXTREMES.map(() => 2))
   const answer = (view: string, where: string): Promise<unknown> =>
-    rowsOf(session, `SELECT b::text AS t, x FROM k.${view} WHERE ${where}`, 1).catch((error: Error) => error.message)
+    rowsOf(session, `SELECT b::text AS t, x FROM k.${view} WHERE ${where}`, 1).catch((error: Error) =>
+      error.message.replace(`k.${view}`, "the view"),
+    )
   for (const d of EXTREMES.keys())
     for (const bound of ["", "AND b > '2000-01-01' AND b < '2100-01-01'", "AND b > '2000-01-01'", "ORDER BY b DESC"])
       expect

@@ -1,6 +1,7 @@
 // Authorization, checked for every request when authentication is on. Roles are part of the replicated cluster
 // metadata, so a check needs no read and no cache that could go stale. A GRANT or REVOKE applies from the next request
 // on, including on open connections and for prepared statements.
+import { orRefusal } from "../../cql/errors.ts"
 import { type KnownRole, KnownRoles } from "../../cql/permissions/known-roles.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
 import type { ClientState } from "../../cql/request.ts"
@@ -127,6 +128,12 @@ export class Access {
       role.mayOnTable("SELECT", table) &&
       (role.mayOnTable("UNMASK", table) || table.columns.every(({ mask }) => mask === undefined))
     return !this.#deps.hasPermissions || role.isSuper || tables.every(sees)
+  }
+
+  /** Like `seesRows`, for the tables of a statement and `others`. It is false if the client has since lost its role. */
+  seesRowsBehind(client: ClientState, { tables }: Needs, others: readonly TableSchema[]): boolean {
+    const read = [...tables.map(({ table }) => table), ...others]
+    return read.length > 0 && orRefusal(() => this.seesRows(client, read)) === true
   }
 
   /** Like `check`, for a schema statement. */

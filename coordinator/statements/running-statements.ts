@@ -5,9 +5,10 @@
 // only if it is still unanswered when the executor returns, so one that never waits pays only for that object.
 import { type Consistency, InvalidRequestError, type RequestError } from "../../cql/errors.ts"
 import { ForwardingReply } from "../../cql/forwarding-reply.ts"
+import { ViewFailure } from "../../cql/functions/view-failure.ts"
 import type { ResultMetadata } from "../../cql/metadata.ts"
 import type { Prepared } from "../../cql/plan.ts"
-import type { ReadWatch, Reply, RequestAudit } from "../../cql/request.ts"
+import type { ClientState, ReadWatch, Reply, RequestAudit } from "../../cql/request.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { loggedText } from "../requests/logged-text.ts"
@@ -16,18 +17,23 @@ import { type CountedStatement, MAX_TEXT_BYTES, type StatementTotal, StatementTo
 /** The pages that may run past their timeout at the same time. */
 export const MAX_OVERDUE_READS = 4
 
+/** Returns the error that a client gets when an expression of a view fails. */
+type ExplainFailure = (failure: ViewFailure, statement: Prepared, client: ClientState) => RequestError
+
 export class RunningStatements {
   readonly totals = new StatementTotals()
   readonly overdue = new Set<RunningStatement>()
   /** Counts the reads that have ended after a cancellation. */
   cancelledReads = 0
   readonly clock: Clock
+  readonly explain: ExplainFailure
   /** In no order. Nearly every request joins and leaves, and a Set would hash each one and keep rebuilding its table. */
   readonly #listed: RunningStatement[] = []
   #lastNumber = 0
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, explain: ExplainFailure) {
     this.clock = clock
+    this.explain = explain
   }
 
   /** Lists a request that has to wait. `begunMs` is a time of the monotonic clock. */
@@ -131,6 +137,13 @@ export class RunningStatement extends ForwardingReply implements ReadWatch {
     return this.client.isClosed === true ? new InvalidRequestError("The read's connection has closed") : null
   }
 
+  /** Returns the error as the client gets it. */
+  explained<Other>(error: Other): Other | RequestError {
+    return error instanceof ViewFailure && this.#first !== null
+      ? this.#owner.explain(error, this.#first.prepared, this.client)
+      : error
+  }
+
   mayOverrun(): boolean {
     const { overdue } = this.#owner
     if (this.number !== 0 && overdue.size < MAX_OVERDUE_READS) overdue.add(this)
@@ -155,7 +168,7 @@ export class RunningStatement extends ForwardingReply implements ReadWatch {
   override error(error: RequestError): void {
     if (this.isCancelled) this.#owner.cancelledReads++
     this.#end()
-    super.error(error)
+    super.error(this.explained(error))
   }
   protected override succeeding(): void {
     this.#end()

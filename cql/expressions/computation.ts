@@ -19,7 +19,7 @@ import { InvalidRequestError } from "../errors.ts"
 import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
 import { FULL_RANGES, NESTED_ZEROS, type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
-import { withoutValues } from "../functions/sql/errors.ts"
+import { type FailedExpression, ViewFailure } from "../functions/view-failure.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import {
@@ -35,14 +35,20 @@ import {
 } from "../terms/expression-tree.ts"
 import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
 import type { TermContext } from "../terms/term.ts"
-import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
+import { isEvaluationFailure, placeholderOf, viewFailure } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
 import { isSymbolOperator } from "../language/sql-symbols.ts"
 import { isViewFunction } from "../functions/view-function-names.ts"
 import { jsonFormOf } from "../values/json-type.ts"
-import { NO_MARKERS, allowsParameters, currentParameters } from "../terms/parameters.ts"
+import {
+  NO_MARKERS,
+  activeParameters,
+  allowsParameters,
+  currentParameters,
+  withParameters,
+} from "../terms/parameters.ts"
 import type { BoundValues } from "../request.ts"
 import { memoized } from "../../data/schema/schema-changes.ts"
 import { copyOf } from "../../data/support/bytes.ts"
@@ -251,7 +257,11 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
       // An error such as division by zero never fails a write, and under 'cql' it does not fail a read either.
       const isSql = computation.semantics === "sql"
       if (!isEvaluationFailure(error)) throw error
-      if (isSql && !isWritten && table.view?.toleratesFailures !== true) throw withoutValues(error)
+      if (isSql && !isWritten && table.view?.toleratesFailures !== true) {
+        const copies = values.map((value) => value && copyOf(value, 0, value.length))
+        const parameters = activeParameters()
+        throw viewFailure(error, () => withParameters(parameters, () => failingPart(table, computation, copies)))
+      }
       failures++
       return isSql ? placeholderOf(expression.type) : null
     } finally {
@@ -260,11 +270,37 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   }
 }
 
+/** Evaluates a computation that has failed again, with each node reporting itself, which would slow down every read. */
+function failingPart(
+  table: TableSchema,
+  computation: Computation,
+  values: readonly (Buffer | null)[],
+): FailedExpression {
+  const [node, sources] = [parseExpression(computation.text), sourceTable(table, computation)]
+  const columns = [...sources.columnByName.values()]
+  const rules = { ...storedRules(computation), viewNodes: new Set(nodesIn(node)) }
+  const { compiler, expression, terms } = compileExpression(node, sources, rules)
+  const row = {
+    value: (slot: number) => values[columns.indexOf(compiler.fetched[slot] as ColumnSchema)] ?? null,
+    cells: () => [],
+  }
+  beginRowWork(workLimitOf(table))
+  try {
+    expression.evaluate({ row, terms: terms(), aggregates: [], nowSeconds: 0 })
+  } catch (error) {
+    if (!isEvaluationFailure(error)) throw error
+    if (error instanceof ViewFailure && error.expression !== null) return error.expression()
+  } finally {
+    endRowWork()
+  }
+  return { node, table: sources }
+}
+
 /** Compiles an expression of a view definition, which may be `comparedWith` a value of that type. Throws InvalidRequestError. */
 export function compileExpression(
   node: Selectable,
   table: TableSchema,
-  rules: SemanticRules & { readonly allowsSql?: boolean } = {},
+  rules: SemanticRules & Pick<TermContext, "allowsSql" | "viewNodes"> = {},
   comparedWith?: CqlType,
 ): { compiler: SelectableCompiler; expression: Expression; terms: () => Scope["terms"] } {
   const context = { ...contextFor(node, table), ...rules }

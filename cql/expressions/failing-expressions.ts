@@ -8,7 +8,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { defaultMask } from "../functions/mask-functions.ts"
 import { withoutValues } from "../functions/sql/errors.ts"
-import type { TableSchema } from "../../data/schema/schema.ts"
+import { type FailedExpression, ViewFailure } from "../functions/view-failure.ts"
 
 /**
  * Returns true if evaluation failed because of its input values, such as a zero divisor. A RangeError means that a
@@ -23,23 +23,30 @@ export function placeholderOf(type: CqlType): Buffer {
   return typeName(type) === "boolean" ? Buffer.of(1) : Buffer.from(defaultMask(type))
 }
 
+/** Returns the error for the readers of a view. `locate` finds the expression, and is called only to explain the error. */
+export function viewFailure(error: unknown, locate: () => FailedExpression): ViewFailure {
+  const { functionName, message } = withoutValues(error)
+  return new ViewFailure(functionName, message, locate)
+}
+
 /** Returns what an expression of a view's definition yields after `error`, or throws, as its semantics require. */
 export function afterFailure(
   error: unknown,
   type: CqlType,
-  { semantics, view }: Pick<TableSchema, "semantics" | "view">,
+  place: FailedExpression,
+  semantics = place.table.semantics,
 ): Buffer | null {
   if (!isEvaluationFailure(error)) throw error
   if (semantics === "cql") return null
-  if (view?.toleratesFailures === true) return placeholderOf(type)
-  throw withoutValues(error)
+  if (place.table.view?.toleratesFailures === true) return placeholderOf(type)
+  throw error instanceof ViewFailure && error.expression !== null ? error : viewFailure(error, () => place)
 }
 
 /** Applies `afterFailure` to an expression. */
 export function ofDefinition(
   expression: Expression,
-  table: Pick<TableSchema, "semantics" | "view">,
-  semantics = table.semantics,
+  place: FailedExpression,
+  semantics = place.table.semantics,
 ): Expression {
   return {
     ...expression,
@@ -47,13 +54,8 @@ export function ofDefinition(
       try {
         return expression.evaluate(scope)
       } catch (error) {
-        return afterFailure(error, expression.type, { semantics, view: table.view })
+        return afterFailure(error, expression.type, place, semantics)
       }
     },
   }
-}
-
-/** Wraps an expression so that it yields null instead of failing. */
-export function nullOnFailure(expression: Expression): Expression {
-  return ofDefinition(expression, { semantics: "cql", view: null })
 }

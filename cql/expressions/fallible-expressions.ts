@@ -47,7 +47,8 @@ export function canFailForSomeRows(node: Selectable, table: TableSchema): boolea
   return canFail(node, table) && nodesIn(node).some((each) => isVariable(each) && failsItself(each, table))
 }
 
-function failsItself(node: Selectable, table: TableSchema): boolean {
+/** Whether the node can fail although its operands do not. */
+export function failsItself(node: Selectable, table: TableSchema): boolean {
   switch (node.kind) {
     case "arithmetic":
       return arithmeticFails(node, table)

@@ -33,7 +33,7 @@ import { sqlTypeName } from "../values/json-type.ts"
 import { numericName } from "../values/numbers.ts"
 import { testType } from "../values/value-compatibility.ts"
 import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
-import { nullOnFailure, ofDefinition } from "./failing-expressions.ts"
+import { ofDefinition } from "./failing-expressions.ts"
 import { decimalEvaluator } from "./decimal-expressions.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -145,7 +145,7 @@ export class SelectableCompiler {
     }
     this.#context = outer
     const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
-    return isOfView ? ofDefinition(expression, this.#table, outer.semantics ?? "cql") : expression
+    return isOfView ? ofDefinition(expression, { node, table: this.#table }, outer.semantics ?? "cql") : expression
   }
 
   /** Like `compile`, for an expression that must be a boolean. */
@@ -199,7 +199,7 @@ export class SelectableCompiler {
     this.#context = { ...outer, ...rules, differences: undefined }
     const expression = this.compile(node)
     this.#context = outer
-    return rules.semantics === "cql" ? nullOnFailure(expression) : expression
+    return rules.semantics === "cql" ? ofDefinition(expression, { node, table: this.#table }, "cql") : expression
   }
 
   #modifiedCall(node: FunctionNode<Selectable>): Expression {

@@ -4,6 +4,7 @@ import { asBuffer } from "../../data/support/bytes.ts"
 import { ERROR_CODE, FunctionFailureError, RequestError } from "../errors.ts"
 import { type ScalarFunction, native } from "./function.ts"
 import { withoutValues } from "./sql/errors.ts"
+import { ViewFailure } from "./view-failure.ts"
 import { type Call, TEXT } from "./view-function-call.ts"
 
 /** Takes a stored failure and raises it. For null it returns true. */
@@ -24,7 +25,7 @@ export function storedFailure(error: unknown): Buffer | null {
 /** The inverse of `storedFailure`. */
 export function failureError(text: string): FunctionFailureError {
   const at = text.indexOf(" ")
-  return new FunctionFailureError("system", text.slice(0, at), [], text.slice(at + 1))
+  return new ViewFailure(text.slice(0, at), text.slice(at + 1), null)
 }
 
 export function checkFailure({ name }: Call): ScalarFunction {

@@ -49,6 +49,11 @@ export function currentParameters(): BoundValues {
   return current ?? NO_VALUES
 }
 
+/** Returns the argument of the enclosing `withParameters`, for work that continues later. */
+export function activeParameters(): Parameters | null {
+  return current
+}
+
 export function allowsParameters(): boolean {
   return current !== null
 }

@@ -23,6 +23,7 @@ import type { Supplied } from "./row-source.ts"
 import type { AggregateResult } from "./view-aggregates.ts"
 import { checkRowBytes } from "../../expressions/result-size.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
+import { inRow } from "../../functions/view-failure.ts"
 import { wrappedSums } from "../../functions/wrapped-sums.ts"
 import { NegativeZeroCheck } from "./negative-zero-check.ts"
 
@@ -180,7 +181,13 @@ export class Groups {
     if (supplied?.isEmpty === true) {
       this.takenOfPartition--
       this.#reset()
-    } else this.#add(supplied)
+      return true
+    }
+    try {
+      this.#add(supplied)
+    } catch (error) {
+      throw inRow(error, this.#table, this.#key, bytes, from)
+    }
     return true
   }
 

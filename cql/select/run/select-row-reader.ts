@@ -20,6 +20,7 @@ import { evaluatorOf } from "../../expressions/computation.ts"
 import type { RowValues } from "../../expressions/select-expression.ts"
 import { assembleCollection } from "../../expressions/select-collections.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
+import { inRow } from "../../functions/view-failure.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -131,16 +132,18 @@ export class RowReader implements RowValues {
     if (this.#regularSlots.length === 0) return
     this.#clear(this.#regularSlots)
     this.#load(bytes, from, nowSeconds)
-    if (this.#computed.length > 0) this.#compute()
+    if (this.#computed.length > 0) this.#compute(bytes, from)
   }
 
-  #compute(): void {
+  #compute(bytes: Buffer, from: number): void {
     beginRowWork(workLimitOf(this.#table))
     try {
       for (const { slot, evaluate, sources } of this.#computed) {
         const value = evaluate(sources.map((source) => this.value(source)))
         if (value !== null) this.#set(slot, value, 0, value.length)
       }
+    } catch (error) {
+      throw inRow(error, this.#table, this.#key, bytes, from)
     } finally {
       endRowWork()
     }

@@ -64,7 +64,7 @@ export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewF
       try {
         return state.compute()
       } catch (error) {
-        return afterFailure(error, type, source)
+        return afterFailure(error, type, { node, table: source })
       }
     },
     argumentsOf: (row, scope) => {
@@ -96,7 +96,12 @@ export function compileCall(
     const [value, position] = node.arguments as [Selectable, Constant?]
     const compiled = compileExpression(value, table, rules)
     const newState = (): ValueAt => new ValueAt(position === undefined ? "last" : Number(position.text))
-    return { type: compiled.expression.type, newState, operands: [ofDefinition(compiled.expression, table)], compiled }
+    return {
+      type: compiled.expression.type,
+      newState,
+      operands: [ofDefinition(compiled.expression, { node: value, table })],
+      compiled,
+    }
   }
   const compiled = compileExpression(node, table, rules)
   const call = compiled.compiler.aggregates[0] as AggregateCall
@@ -104,7 +109,7 @@ export function compileCall(
   return {
     type: compiled.expression.type,
     newState,
-    operands: call.arguments.map((each) => ofDefinition(each, table)),
+    operands: call.arguments.map((each) => ofDefinition(each, { node, table })),
     compiled,
   }
 }
