@@ -39,7 +39,7 @@ test("a reader learns once a minute how 'cql' can change its values", async () =
   await create(session, `SELECT name, avg(b) AS m, max(b) AS top ${groups}`)
   await create(session, months, "", "w")
   const warnings = async (query: string): Promise<string> => String((await session.run(query, ONE)).warnings)
-  expect(await warnings(months)).toContain("dates before 1970")
+  expect(await warnings(months)).toContain("floor(date, duration)")
   expect(await warnings(`SELECT avg(b) ${groups}`)).toContain("avg(int)")
   expect(await warnings(`SELECT avg(b) ${groups}`)).toBe("")
   await session.cluster.sleep(60_000)

@@ -11,6 +11,8 @@ import {
 } from "../../values/numbers.ts"
 import { exactExp, exactLog, exactLog10 } from "../exact-math.ts"
 import { type ScalarFunction, native } from "../function.ts"
+import { type SemanticRules, usesFullRanges } from "../semantics.ts"
+import { floorOfAnyTime } from "../time-functions.ts"
 import { digitsOf, extremeOf, wholeDecimal } from "../number-functions.ts"
 import {
   type Call,
@@ -107,9 +109,9 @@ export const SQL_NUMBER_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<st
   ["round", round],
   [
     "floor",
-    (call) =>
+    (call, rules) =>
       call.args.length > 1
-        ? null
+        ? floorOfTime(call, rules)
         : unlessDecimal(call, inForms({ numeric: (value) => wholeDecimal(value, -1), double: Math.floor })),
   ],
   ["ceil", (call) => unlessDecimal(call, ceiling)],
@@ -236,4 +238,11 @@ function widthBucket(call: Call): ScalarFunction {
     const [value, from, to] = exact.map((each) => rescale(each, scale)) as [bigint, bigint, bigint]
     return encodeInt(Number((BigInt(count) * (value - from)) / (to - from)) + 1)
   })
+}
+
+/** Without a start, CQL's floor() fails before 1970. */
+function floorOfTime({ args }: Call, rules: SemanticRules): ScalarFunction | null {
+  const type = args.length === 2 ? args[0]?.type : null
+  const found = type ? floorOfAnyTime(type) : null
+  return found !== null && usesFullRanges(rules) ? found : null
 }
