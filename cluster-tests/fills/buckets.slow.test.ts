@@ -3,9 +3,13 @@ import { expect, test } from "vitest"
 import { RELEASE } from "../../coordinator/cluster/release.ts"
 import { bucketsOf } from "../../cql/fills/time-buckets.ts"
 import type { FillingView } from "../../data/views/fills.ts"
+import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
+import { restoreBody } from "../simulated/restore-body.ts"
+import { withFillRecords } from "../../node/admin/restored-fills.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { holdRecompilation } from "../simulated/previous-release.ts"
-import { FillSession, HOURLY } from "./fill-session.ts"
+import { FillSession, HOURLY, at } from "./fill-session.ts"
 
 const DAY_MS = 86_400_000
 const SQL = "WITH semantics = 'sql'"
@@ -215,6 +219,19 @@ test("a view of 0.7.0 that took a day for a month warns, and what it has closed 
       .map((line) => line.split(" "))
       .some(([from, to]) => Number(from) <= 0 && Number(to) > 0)
   expect(await isJanuaryListed()).toBe(true)
+
+  // That release has listed nothing in its backups.
+  const backup = JSON.stringify(
+    withFillRecords(metadata.current().schemaDescriptor, metadata.current()),
+    (name, value) => (name === "filled" ? { ...value, listed: [] } : value),
+  )
+  const target = await SimulatedCluster.start({ seed: 1, nodes: 3, configure: () => ({ hasViewExtensions: true }) })
+  const body = restoreBody({ schema: JSON.parse(backup), roles: metadata.current().roles })
+  await target.wait(
+    Promise.resolve(RESTORE_CONTROLS["restoretables"]!(target.node(1).parts, new URLSearchParams(), body)),
+  )
+  const { listed } = target.node(1).metadata.current().fills[target.table("k", "v_rows").id]!
+  expect(listed.filter(({ fromMs, toMs }) => fromMs <= at(0) && toMs > at(0))).toMatchObject([{ cause: "behind" }])
 
   recompile()
   await session.wait("v")

@@ -5,12 +5,20 @@ import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 import { restoredRecord } from "../../coordinator/views/fills/next-records.ts"
 import { portableSources } from "../../coordinator/views/fills/source-changes.ts"
 import { bucketsOf } from "../../cql/fills/time-buckets.ts"
+import { withWronglyClosed } from "../../cql/fills/wrong-buckets.ts"
+import { resolveSchema } from "../../data/schema/resolve-schema.ts"
 import type { FillRecord } from "../../data/schema/fill-descriptors.ts"
 import { fillingViewOf } from "../../data/views/fills.ts"
 import { type ListedInterval, interval, mergedIntervals } from "../../data/views/listed-intervals.ts"
 import type { Schema, SchemaDescriptor, TableDescriptor, TableSchema } from "../../data/schema/schema.ts"
 import { withEditedTables } from "../../data/schema/schema-changes.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
+
+interface Backup {
+  readonly isMerge: boolean
+  readonly schema: SchemaDescriptor
+  readonly takenAt: string | undefined
+}
 
 /** No view may write under such a record. It first gets its own, which lists the buckets of the time in between. */
 export function withFillRecords(
@@ -27,11 +35,15 @@ export function withFillRecords(
 /** Gives the table `to` the record of a backup's table, if that has one. It is safe to repeat. */
 export async function restoreFillRecord(
   { metadata, ports: { clock } }: NodeParts,
-  { filled, truncationEpoch, uuid }: TableDescriptor,
+  { id, filled: stored, truncationEpoch, uuid }: TableDescriptor,
   to: Pick<TableDescriptor, "keyspace" | "name">,
-  { isMerge, takenAt = "" }: { readonly isMerge: boolean; readonly takenAt: string | undefined },
+  { isMerge, schema: backupSchema, takenAt = "" }: Backup,
 ): Promise<void> {
-  if (filled === undefined) return
+  if (stored === undefined) return
+  // The restore compiles the view again, and only its stored plan tells which buckets it has closed too early.
+  const resolved = resolveSchema(backupSchema, [])
+  const view = fillingViewOf(resolved, resolved.tableById(id) as TableSchema)
+  const filled = view === null ? stored : withWronglyClosed(stored, view, backupSchema)
   const backupMs = filled.backupMs ?? Date.parse(takenAt)
   const backup = Number.isNaN(backupMs) ? filled : { ...filled, backupMs }
   await proposeDerived({ metadata, clock }, ({ schema, fills }) => {
