@@ -1,7 +1,8 @@
 // After an upgrade, each view gets the plan of the current compiler. The earlier release of these tests has one bug: it loses the
 // filters of the views that a test names.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { PREVIOUS_RELEASE, RELEASE } from "../../coordinator/cluster/release.ts"
+import { ViewSwitches } from "../../coordinator/views/jobs/view-switches.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { outdatedViews } from "../../cql/views/stored/outdated-views.ts"
 import type { TableDescriptor } from "../../data/schema/schema.ts"
@@ -67,7 +68,7 @@ async function stallRebuild({ cluster, begin }: Awaited<ReturnType<typeof start>
   expect(successorsIn(cluster)).toEqual(["v$new"])
 }
 
-test("faulty views are rebuilt one at a time, and keep their indexes, grants and options", async () => {
+test("faulty views are rebuilt one at a time, and keep their indexes and options", async () => {
   const { session, cluster, begin } = await start(
     [`${FILTERED} AND comment = 'mine' AND query_rewrite = true`, "CREATE INDEX by_b ON k.v (b)", COUNTED, CORRECT],
     ["v", "counted"],
@@ -179,10 +180,79 @@ test.for([
   await cluster.sleep(SETTLE_MS)
   await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
   expect(await counted(session)).toBe(4)
+  expect(outdatedIn(cluster)).not.toContain("v")
   await session.run("REFRESH MATERIALIZED VIEW k.counted")
   expect(await counted(session)).toBe(3)
   await cluster.sleep(5000)
   expect(outdatedIn(cluster)).toEqual([])
+})
+
+test("a view with a stage is rebuilt beside a refreshed view that reads the stage", async () => {
+  const { session, cluster, begin } = await start(
+    [
+      view("v", "SELECT a, n FROM (SELECT a, count(*) AS n FROM k.t GROUP BY a) g WHERE n > 2"),
+      view("live", "SELECT a FROM k.v"),
+      view("daily", "SELECT a, n FROM k.v", "refresh = 'on_demand'"),
+    ],
+    ["v", "live", "daily"],
+  )
+  const counts = async () => [
+    await countOf(session, "v"),
+    await countOf(session, "live"),
+    await countOf(session, "daily"),
+  ]
+  await session.run("REFRESH MATERIALIZED VIEW k.daily")
+  await session.run("INSERT INTO k.t (p, a, b) VALUES (4, 0, 4)")
+  await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
+  expect(await counts()).toEqual([2, 2, 2])
+  begin()
+  await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
+  expect([await counts(), outdatedIn(cluster)]).toEqual([[1, 1, 2], ["daily"]])
+  const status = await session.one(
+    "SELECT advice FROM system_views.view_status WHERE keyspace_name = 'k' AND view_name = 'daily'",
+  )
+  expect(status["advice"]).toContain("lacks the corrections of this release until its next refresh")
+  await session.run("REFRESH MATERIALIZED VIEW k.daily")
+  expect([await counts(), outdatedIn(cluster)]).toEqual([[1, 1, 1], []])
+})
+
+test.for(["", "AND refresh = 'on_demand'"])(
+  "a rebuild does not undo the REFRESH of a deferred view %s",
+  async (option) => {
+    const begin = holdRecompilation()
+    const session = await ViewSession.start(4)
+    const { cluster } = session
+    await session.run(`${FILTERED} AND build = 'deferred' ${option}`)
+    await outdate(cluster, ["v"])
+    // A range movement delays the switch in the same way.
+    const switches = vi.spyOn(ViewSwitches.prototype, "follow").mockReturnValue()
+    onTestFinished(() => switches.mockRestore())
+    begin()
+    await cluster.sleep(5000)
+    expect(successorsIn(cluster)).toEqual(["v$new"])
+    const refresh = session.send("REFRESH MATERIALIZED VIEW k.v")
+    await cluster.sleep(5000)
+    switches.mockRestore()
+    await session.run("CREATE TABLE k.other (p int PRIMARY KEY)")
+    await cluster.wait(refresh)
+    await cluster.sleep(SETTLE_MS)
+    expect(await countOf(session, "v")).toBe(option === "" ? 2 : 4)
+  },
+)
+
+test("a paused replacement delays only the views that it reads or replaces", async () => {
+  const { session, cluster, begin } = await start([FILTERED, COUNTED, CORRECT], ["v", "counted"])
+  const feed = session.starve(3)
+  await session.run(view("correct", "SELECT p, a + 2 AS x FROM k.v").replace("CREATE", "CREATE OR REPLACE"))
+  const job = `build-${cluster.table("k", "correct$new").id}`
+  await session.operate("pause", { job })
+  feed()
+  begin()
+  await session.run("WAIT FOR VIEW k.counted")
+  expect(outdatedIn(cluster)).toEqual(["correct", "v"])
+  await session.operate("resume", { job })
+  await cluster.sleep(SETTLE_MS)
+  expect([outdatedIn(cluster), await counted(session), await countOf(session, "correct")]).toEqual([[], 2, 2])
 })
 
 test("a scheduled refresh takes the new plan", async () => {

@@ -4,6 +4,7 @@
 import { canonicalJson } from "../../data/support/canonical-json.ts"
 import { ownerOf, shownName } from "../../data/schema/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
+import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { resolvedFor } from "../schema/ddl-context.ts"
@@ -17,8 +18,18 @@ export function automaticRebuildsIn({ tables }: KeyspaceDescriptor): TableDescri
   return tables.filter(({ view }) => view?.rebuild?.isAutomatic === true)
 }
 
-export function withoutAutomaticRebuilds(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
-  const successors = automaticRebuildsIn(keyspace).flatMap((root) => copiesWith(keyspace, root))
+/** Returns those whose view a job has deferred or filled since. Their switch would undo that. */
+export function overtakenRebuildsIn(keyspace: KeyspaceDescriptor): TableDescriptor[] {
+  return automaticRebuildsIn(keyspace).filter(
+    (root) => maintenanceOf(root).isDeferred !== maintenanceOf(ownerOf(root, lookupOf(keyspace))).isDeferred,
+  )
+}
+
+export function withoutAutomaticRebuilds(
+  keyspace: KeyspaceDescriptor,
+  roots = automaticRebuildsIn(keyspace),
+): KeyspaceDescriptor {
+  const successors = roots.flatMap((root) => copiesWith(keyspace, root))
   return withoutVersions(keyspace, successors)
 }
 

@@ -42,6 +42,8 @@ function revalidated(
     after,
     groupOf(after, head).flatMap((root) => copiesWith(after, root)),
   )
+  // The leader of the metadata log starts an automatic rebuild again.
+  if (head.view?.rebuild?.isAutomatic === true) return withKeyspace(schema, rest)
   return withRefresh(withKeyspace(schema, rest), view, Math.floor(nowMicros / 1e6))
 }
 

@@ -2,7 +2,7 @@
 //
 //   the new descriptor                         the view
 //   stores the same rows                       takes it in place, under the same ids
-//   stores other rows                          is rebuilt alone, as by a refresh. The views on it keep their rows
+//   stores other rows                          is rebuilt as by a refresh. The refreshed views on it keep their rows
 //   also changes a table that others read      is replaced together with the views on it
 //   has other names or types, or is invalid    keeps its descriptor, and records the reason
 //
@@ -15,19 +15,29 @@ import type {
   TableDescriptor,
   TableSchema,
 } from "../../data/schema/schema.ts"
+import { ownerOf } from "../../data/schema/logical-schema.ts"
+import { sourceIdsOf } from "../../data/views/stages.ts"
 import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { findKeyspace, findTable, withKeyspace, withTables } from "../catalog/edit.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import { type DdlContext, resolvedFor } from "../schema/ddl-context.ts"
 import { viewAggregates } from "../select/run/view-aggregates.ts"
 import { withFields } from "../views/draft.ts"
-import { listedNames, storedParts, tableWithId, versionOf, withDependents } from "../views/stored/dependencies.ts"
+import {
+  listedNames,
+  lookupOf,
+  storedParts,
+  tableWithId,
+  versionOf,
+  withDependents,
+} from "../views/stored/dependencies.ts"
 import { hasRefreshedRows, outdatedViews, planStateOf } from "../views/stored/outdated-views.ts"
 import { resultTable } from "../views/stored/result-table.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import {
   type Version,
   innerReadersOf,
+  refreshGroup,
   successorOf,
   withRefresh,
   withSwitched,
@@ -35,7 +45,7 @@ import {
   withoutSharedResult,
 } from "../views/stored/versions.ts"
 import { typesOf } from "./changed-types.ts"
-import { withRecreated } from "./recreate-view.ts"
+import { unlessInvalid, withRecreated } from "./recreate-view.ts"
 import { withSuccessors } from "./replace-view.ts"
 import { checkResult } from "./result-checks.ts"
 import { withSameRows } from "./stored-layout.ts"
@@ -99,8 +109,9 @@ export function withAllRecompiled(
     if (planStateOf(keyspaceOf(all, view), view, release) === "current") return all
     const own = { ...context, schema: resolvedFor(all, view.keyspace, context) }
     return orRefused(all, view, own, () => {
+      const group = withDependents(keyspaceOf(all, view), view)
       const next =
-        withSamePlan(all, view, own) ?? successors(all, withDependents(keyspaceOf(all, view), view), own).next
+        withSamePlan(all, view, own) ?? successors(all, group, own, { kind: "replace", cause: "upgrade" }).next
       const keyspace = keyspaceOf(next, view)
       const head = successorOf(keyspace, view)
       return head === undefined ? next : withKeyspace(next, withoutCopies(withSwitched(keyspace, head), "predecessor"))
@@ -125,11 +136,11 @@ function withSamePlan(
   context: RecompileContext,
 ): SchemaDescriptor | null {
   const keyspace = keyspaceOf(schema, view)
-  const { switched, root, next } = successors(schema, [view], context)
+  const { switched, root, next } = successors(schema, [view], context, { kind: "refresh", cause: "upgrade" })
   const version = withoutSharedResult(versionOf(switched, root))
   // The new plan may need the result of a source that the stored plan does without.
   if (next.nextTableId - schema.nextTableId > version.length && hasNewSources(keyspace, next, view)) return null
-  if (!keepsSharedResult(keyspace, view, switched, root)) return null
+  if (!keepsReadTables(keyspace, view, switched, [view])) return null
   const tables = withSameRows(keyspace, withoutSharedResult(versionOf(keyspace, view)), version)
   return tables && withKeyspace(schema, withTables(keyspace, [...tables]))
 }
@@ -142,16 +153,17 @@ function withNewPlan(
   cause: Cause,
 ): SchemaDescriptor {
   const keyspace = keyspaceOf(schema, view)
-  const alone = successors(schema, [view], context, cause)
-  if (innerReadersOf(keyspace, view).length === 0 && keepsSharedResult(keyspace, view, alone.switched, alone.root))
-    return withDependentsOutdated(alone.next, view, context)
   const group = withDependents(keyspace, view)
+  const members = group.filter((each) => refreshGroup(keyspace, view)?.includes(each) === true)
+  const asRefresh = unlessInvalid(() => successors(schema, members, context, { kind: "refresh", cause }))
+  if (asRefresh !== null && members.every((each) => keepsReadTables(keyspace, each, asRefresh.switched, members)))
+    return withDependentsOutdated(asRefresh.next, view, context)
   const refreshed = group.filter((each) => each !== view && hasRefreshedRows(each))
   if (refreshed.length > 0)
     throw new InvalidRequestError(
       `its rebuild would also refresh ${listedNames(refreshed)}, which has not been asked for`,
     )
-  return successors(schema, group, context, cause).next
+  return successors(schema, group, context, { kind: "replace", cause }).next
 }
 
 /**
@@ -162,14 +174,11 @@ function successors(
   schema: SchemaDescriptor,
   views: Version,
   context: RecompileContext,
-  cause: Cause = "upgrade",
+  { kind, cause }: { readonly kind: "refresh" | "replace"; readonly cause: Cause },
 ): { readonly next: SchemaDescriptor; readonly switched: KeyspaceDescriptor; readonly root: TableDescriptor } {
   const view = views[0] as TableDescriptor
   const keyspace = keyspaceOf(schema, view)
-  const rebuild = {
-    kind: views.length === 1 ? "refresh" : "replace",
-    ...(cause === "upgrade" && { isAutomatic: true as const }),
-  } as const
+  const rebuild = { kind, ...(cause === "upgrade" && { isAutomatic: true as const }) }
   const create = (all: SchemaDescriptor, each: TableDescriptor): SchemaDescriptor =>
     withStateOf(each, withRecreated(all, each, keyspace, context), context, cause === "refresh" && each === view)
   const { next } = withSuccessors(schema, keyspace, views, context, rebuild, create)
@@ -234,18 +243,25 @@ function checkSameFunctions(
     throw new InvalidRequestError(`it would call the native function ${lost.name} instead of the user-defined one`)
 }
 
-/** Whether the table in which other views read the result of `view` suits `root`, the view's new version in `switched`. */
-function keepsSharedResult(
+/** Whether the tables of `view` that views other than `members` read suit its new version in `switched`. */
+function keepsReadTables(
   keyspace: KeyspaceDescriptor,
   view: TableDescriptor,
   switched: KeyspaceDescriptor,
-  root: TableDescriptor,
+  members: Version,
 ): boolean {
-  const stored = keyspace.tables.find(({ stage }) => stage?.source === view.id && stage.isForIndexes !== true)
-  if (stored === undefined) return true
   const layoutOf = ({ columns, stage, bareKey }: TableDescriptor): string =>
     canonicalJson([columns, stage?.nullable ?? [], bareKey ?? null])
-  return layoutOf(stored) === layoutOf(resultTable(switched, root, stored.id, stored.uuid))
+  const others = innerReadersOf(keyspace, view).filter((each) => !members.includes(ownerOf(each, lookupOf(keyspace))))
+  const read = new Set(others.flatMap(sourceIdsOf))
+  const root = findTable(switched, view.name) as TableDescriptor
+  return versionOf(keyspace, view).every((table) => {
+    const isShared = table.stage?.source === view.id && table.stage.isForIndexes !== true
+    if (!isShared && (table.stage === undefined || !read.has(table.id))) return true
+    const [next, ...twins] = switched.tables.filter(({ name }) => name === table.name)
+    if (next === undefined || twins.length > 0) return false
+    return layoutOf(table) === layoutOf(isShared ? resultTable(switched, root, table.id, table.uuid) : next)
+  })
 }
 
 function hasNewSources(before: KeyspaceDescriptor, next: SchemaDescriptor, view: TableDescriptor): boolean {

@@ -68,7 +68,7 @@ function orderOf(view: TableDescriptor): string {
   return JSON.stringify(resolveTable(view).clustering.map(({ name, reversed }) => [name, reversed]))
 }
 
-function unlessInvalid(compile: () => SchemaDescriptor): SchemaDescriptor | null {
+export function unlessInvalid<Result>(compile: () => Result): Result | null {
   try {
     return compile()
   } catch (error) {

@@ -26,6 +26,7 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { jobId } from "../../cluster/view-jobs.ts"
 import { deferredIn, withIndexViews } from "../state/view-state.ts"
 import type { RebuildDeps } from "./view-rebuilds.ts"
+import { overtakenRebuildsIn } from "../../../cql/lifecycle/automatic-rebuilds.ts"
 import { afterSwitch, successorsReadBy } from "../../../cql/lifecycle/planned-schema.ts"
 import { maintenanceOf } from "../../../data/views/view-maintenance.ts"
 
@@ -114,6 +115,7 @@ export class ViewSwitches {
     if (kind === "fill") return snapshot.move === null && successorsReadBy(keyspace, descriptor).length === 0
     if (kind !== "switch" && deferredIn(snapshot, table) !== null) return false
     if (kind === "start") return refreshGroup(keyspace, descriptor) !== null
+    if (kind === "switch" && overtakenRebuildsIn(keyspace).some(({ view }) => view?.rebuild?.head === id)) return false
     const jobs = (kind === "switch" ? groupOf(keyspace, descriptor) : [table]).map((each) => jobId("build", each.id))
     // A joining node does not count for a build, but must finish its part before it serves reads.
     return snapshot.move === null && jobs.every((job) => snapshot.viewJobs.controls[job]?.isPaused !== true)
