@@ -144,6 +144,25 @@ test("view_status names the release that compiled a view, until the view is comp
   expect(new Set(Object.values(await releases()))).toEqual(new Set([own]))
 })
 
+test.for([true, false])(
+  "a view with a relation of Cassandra 6 is not outdated (extensions: %s)",
+  async (hasViewExtensions) => {
+    const session = await ViewSession.start(
+      0,
+      { nodes: 1, configure: () => ({ hasViewExtensions, dialect: "cassandra-6" }) },
+      1,
+    )
+    await session.run("CREATE TABLE k.u (p int, c int, d int, PRIMARY KEY (p, c, d))")
+    await session.run(
+      "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.u WHERE p IS NOT NULL AND (c, d) > (1, 2) PRIMARY KEY (c, d, p)",
+    )
+    const { descriptor } = session.cluster.table("k", "v")
+    await session.cluster.sleep(5000)
+    expect(session.cluster.table("k", "v").descriptor).toEqual(descriptor)
+    expect(await session.status()).toMatchObject({ release: null })
+  },
+)
+
 test("the release has the name in package.json", () => {
   expect(RELEASE_NAMES[RELEASE]).toBe(ownVersion())
 })

@@ -1,6 +1,6 @@
 // Names the release that compiled a view, so that an operator can find the views that lack a later correction. The name
 // follows from the view's stamp (cql/views/stored/stamps.ts).
-import { isCassandraView } from "../../../cql/views/plan/cassandra-views.ts"
+import { needsNoStamp } from "../../../cql/views/stored/stamps.ts"
 import type { TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
 import { hasCurrentPlan } from "../../../data/views/view-semantics.ts"
 import { RELEASE_NAMES } from "../../cluster/release.ts"
@@ -12,5 +12,5 @@ export function releaseOf(table: TableDescriptor, base: TableDescriptor): string
   if (hasCurrentPlan(table)) return RELEASE_NAMES[table.featureLevel as number] ?? null
   // ALTER adds these options without compiling the view again, so they say nothing about its age.
   const { maintenance: _, ...view } = table.view as ViewDescriptor
-  return isCassandraView({ ...table, view }, base) ? null : UNSTAMPED_RELEASE
+  return needsNoStamp({ ...table, view }, base) ? null : UNSTAMPED_RELEASE
 }

@@ -4,8 +4,8 @@ import { isHidden, ownerOf } from "../../../data/schema/logical-schema.ts"
 import type { KeyspaceDescriptor, TableDescriptor } from "../../../data/schema/schema.ts"
 import { inDependencyOrder } from "../../../data/views/stages.ts"
 import { isImmediate, maintenanceOf } from "../../../data/views/view-maintenance.ts"
-import { isCassandraView } from "../plan/cassandra-views.ts"
 import { lookupOf, tableWithId, withSources } from "./dependencies.ts"
+import { needsNoStamp } from "./stamps.ts"
 
 /**
  * - "unexamined": this release has not compiled the text yet.
@@ -56,6 +56,6 @@ function isCurrent(keyspace: KeyspaceDescriptor, view: TableDescriptor, release:
   if (view.featureLevel !== undefined) return view.featureLevel >= release && view.hasEarlierPlan !== true
   // A Cassandra-style view has no stamp. It needs one once ALTER has given it an option that Cassandra lacks.
   if (!cassandraViews.has(view))
-    cassandraViews.set(view, isCassandraView(view, tableWithId(keyspace, view.view?.baseTable ?? 0)))
+    cassandraViews.set(view, needsNoStamp(view, tableWithId(keyspace, view.view?.baseTable ?? 0)))
   return cassandraViews.get(view) as boolean
 }
