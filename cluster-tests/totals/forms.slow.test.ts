@@ -128,7 +128,8 @@ async function answer(read: string, view: string): Promise<unknown> {
     }
   } catch (error) {
     expect(String(error)).toMatch(/division by zero/)
-    return String(error)
+    // Totals do not know which row has failed.
+    return String(error).replace(/ k\.with_\w+(, for the row with .*?(?=\. To get))?/, "")
   }
 }
 
