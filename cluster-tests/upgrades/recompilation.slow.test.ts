@@ -310,6 +310,37 @@ test("an unstamped view whose key calls a corrected function is rebuilt", async 
   expect(ids().map((id, at) => id === before[at])).toEqual([false, true])
 })
 
+test("views of 0.8.0 map the case of all letters, and only one with such a key is rebuilt", async () => {
+  const begin = holdRecompilation()
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const { cluster } = session
+  await session.run("CREATE TABLE k.names (p int PRIMARY KEY, name text)")
+  const queries = {
+    keyed: "SELECT lower(name) AS x, p FROM k.names WHERE name IS NOT NULL PRIMARY KEY (x, p)",
+    shown: "SELECT lower(name) AS x, p FROM k.names PRIMARY KEY (p)",
+    greatest: "SELECT max(lower(name)) AS x FROM k.names",
+  }
+  for (const [name, query] of Object.entries(queries)) await session.run(view(name, query))
+  const { metadata } = cluster.node(1)
+  const { schemaDescriptor, schemaEpoch } = metadata.current()
+  const stored = JSON.stringify(schemaDescriptor, (name, value) => (name === "hasFullRanges" ? undefined : value))
+  await cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema: JSON.parse(stored) }))
+  await outdate(cluster, [])
+  await session.run("INSERT INTO k.names (p, name) VALUES (1, 'ÉA')")
+  const names = Object.keys(queries)
+  const values = async (): Promise<unknown[]> => {
+    await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
+    const found = []
+    for (const name of names) found.push((await session.one(`SELECT x FROM k.${name}`))["x"])
+    return found
+  }
+  const ids = names.map((name) => cluster.table("k", name).id)
+  expect(await values()).toEqual(["Éa", "Éa", "Éa"])
+  begin()
+  expect(await values()).toEqual(["éa", "éa", "éa"])
+  expect(names.filter((name, at) => cluster.table("k", name).id !== ids[at])).toEqual(["keyed"])
+})
+
 test("closed history keeps its rows when its view is rebuilt", async () => {
   const begin = holdRecompilation()
   const session = await FillSession.open()
