@@ -19,11 +19,11 @@ const ACCESS: Readonly<Record<string, Convert>> = {
     oneClassOf(["CassandraRoleManager"]),
   ),
   internode_authenticator: described(
-    "any but AllowAllInternodeAuthenticator stops a new node; use --cluster-secret-file or TLS instead",
+    "any but AllowAllInternodeAuthenticator stops the node; use --cluster-secret-file or TLS instead",
     oneClassOf(["AllowAllInternodeAuthenticator"]),
   ),
   start_native_transport: described(
-    "false stops a new node, because the client port always opens",
+    "false stops the node, because the client port always opens",
     (value, { setting }) => {
       if (booleanOf(value, setting)) return []
       throw new Error(`${setting}: false is not supported; the client port always opens`)
@@ -44,7 +44,7 @@ const ACCESS: Readonly<Record<string, Convert>> = {
 }
 
 const ENCRYPTION_AT_REST = described(
-  "enabled: true stops a new node, because encryption at rest is not supported",
+  "enabled: true stops the node, because encryption at rest is not supported",
   encryptionAtRest,
 )
 
