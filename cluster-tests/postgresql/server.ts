@@ -14,7 +14,9 @@ export class PostgresServer {
 
   constructor() {
     if (USER !== null) chownSync(this.#directory, USER.uid, USER.gid)
-    this.#exec("initdb", ["-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"])
+    // Like views, the server sorts texts by their bytes, and maps the case of all letters.
+    const locale = ["--locale=C", "--lc-ctype=C.UTF-8"]
+    this.#exec("initdb", ["-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", ...locale, "--no-sync"])
     const options = `-c listen_addresses='' -k '${this.#directory}' -c fsync=off -c timezone=UTC -c jit=off`
     this.#exec("pg_ctl", ["-D", "data", "-l", "log", "-w", "-t", "200", "-o", options, "start"])
   }
