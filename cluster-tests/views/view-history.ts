@@ -6,6 +6,7 @@
 // - No view update is pending on any node.
 // - Every view, read at ALL through every node, equals its query recomputed from the base table, both now and at later
 //   times as cells expire (L2 in docs/internals/views.md).
+import { RELEASE } from "../../coordinator/cluster/release.ts"
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
@@ -105,7 +106,8 @@ export function namedViews(definitions: readonly ViewDefinition[], keyType: KeyT
   return definitions.map((definition, index) => ({
     name: `v${index}`,
     definition,
-    descriptor: makeView(definition, 1001 + index, `v${index}`, keyType).descriptor,
+    // These views have no text, and without a stamp the cluster would compile them again.
+    descriptor: { ...makeView(definition, 1001 + index, `v${index}`, keyType).descriptor, featureLevel: RELEASE },
   }))
 }
 
