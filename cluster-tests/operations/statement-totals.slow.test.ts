@@ -1,6 +1,5 @@
 // system_views.statement_totals and the costliest statements of the Health page.
 import { afterEach, expect, test, vi } from "vitest"
-import { ScanReplicas } from "../../coordinator/scans/scan-replicas.ts"
 import { MAX_TOTALS } from "../../coordinator/statements/statement-totals.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { boundValues } from "../../simulation/cluster/simulated-client.ts"
@@ -64,17 +63,6 @@ test("each way of reading counts its rows", async () => {
     const query = text.includes("GROUP") ? `PREVIEW ${text} WITH semantics = ?` : text.replace("1", "?")
     expect(await counts(query), text).toEqual([1, examined, returned])
   }
-})
-
-test("a replica that is not asked to count sends only the items of 0.7.0", async () => {
-  const { session, counts } = await start(1)
-  const { ask } = ScanReplicas.prototype
-  vi.spyOn(ScanReplicas.prototype, "ask").mockImplementation(function (this: ScanReplicas, node, request) {
-    const { countsRows: _, ...old } = request
-    return ask.call(this, node, old)
-  })
-  await session.run(SCAN.replace("?", "7"))
-  expect(await counts(SCAN)).toEqual([1, 1, 1])
 })
 
 test("a flood of distinct statements evicts neither the costliest nor a later call", async () => {

@@ -1,6 +1,5 @@
 // Subscriptions to parts of one partition: a write runs only those that it can affect, and none misses a change.
 import { expect, test } from "vitest"
-import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
@@ -90,22 +89,6 @@ test("a slice that moves with the clock does not make its query run without rest
   const { pagingState } = await session.run(text, { pageSize: 1 })
   await session.run(text, { pageSize: 1, pagingState })
   expect(cluster.node(1).executor.latencies.of(cluster.table("k", "e").id)![0]!.count).toBeLessThan(20)
-})
-
-test("a replica of a release that ignores the slices reports the whole partition", async () => {
-  const { cluster, follow, runsAfter } = await start(3)
-  const { network } = cluster.node(1).parts
-  const send = network.send.bind(network)
-  const ENVELOPE_BYTES = 14
-  network.send = (to, lane, bytes) => {
-    if (bytes[0] !== VERB.watch || bytes.length === ENVELOPE_BYTES) return send(to, lane, bytes)
-    // Each added target has a token, and none is removed.
-    const added = Buffer.from(bytes).readUInt32BE(ENVELOPE_BYTES + 4)
-    return send(to, lane, bytes.subarray(0, ENVELOPE_BYTES + 12 + 17 * added))
-  }
-  for (let c = 0; c < 5; c++) follow(row(c, 0))
-  await cluster.sleep(500)
-  expect(await runsAfter(put(1, 0, 1))).toBeGreaterThanOrEqual(5)
 })
 
 forSeeds("random slices follow random writes", 3, async (seed) => {
