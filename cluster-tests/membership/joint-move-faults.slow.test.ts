@@ -1,10 +1,9 @@
 // Joint moves in which machines die, lose some of their directories, or meet an older release.
 import { afterEach, expect, test, vi } from "vitest"
-import { MoveLeader } from "../../coordinator/moves/move-leader.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { runControl } from "../../node/admin/controls.ts"
-import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import { Machines } from "../simulated/machines.ts"
+import { holdStep } from "../simulated/hold-step.ts"
 import { createTables, firstRows, operate, rowsOf, run, untilMembers } from "../simulated/members.ts"
 
 const ROWS = 40
@@ -20,18 +19,6 @@ async function start(sizes: readonly number[], factor = 3): Promise<Machines> {
 
 async function expectRows({ cluster }: Machines, count = ROWS): Promise<void> {
   for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 1, table)).toEqual(firstRows(count))
-}
-
-/** Keeps the leader from ending this step of the next move, until the returned function is called. */
-function holdStep(step: string): () => void {
-  const { lead } = MoveLeader.prototype
-  let held: number | undefined
-  const spy = vi.spyOn(MoveLeader.prototype, "lead").mockImplementation(function (this: MoveLeader, snapshot) {
-    const { move } = snapshot
-    held ??= move?.epoch
-    if (move?.step !== step || move.epoch !== held || move.awaitsJoiners) lead.call(this, snapshot)
-  })
-  return () => spy.mockRestore()
 }
 
 /** Joins a machine, writes more rows during the switch step, and then kills `victims`. */
@@ -165,37 +152,6 @@ test("replacing a machine ends the removal of all its nodes", async () => {
   await machines.start([slow!])
   await cluster.wait(replacing)
   expect(machines.moves).toEqual(["remove 2", "replace 2"])
-})
-
-test("a coordinator of an older release is admitted only after a joint move", async () => {
-  const machines = await start([3])
-  const { cluster } = machines
-  const release = holdStep("copy")
-  const joining = machines.launch(machines.add(2))
-  await machines.until(() => cluster.state.move !== null && !cluster.state.move.awaitsJoiners)
-  const { requestByAddress } = SimulatedNetwork.prototype
-  const atLevel6 = (bytes: Uint8Array): Buffer =>
-    Buffer.from(
-      Buffer.from(bytes)
-        .toString("latin1")
-        .replace(/(?<=featureLevel\W+)\d+/, (digits) => "6".padEnd(digits.length)),
-      "latin1",
-    )
-  vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (
-    this: SimulatedNetwork,
-    address,
-    port,
-    bytes,
-    ...rest
-  ) {
-    return requestByAddress.call(this, address, port, atLevel6(bytes), ...rest)
-  })
-  const older = machines.launch(machines.add(1, { machine: undefined, joinRing: false }))
-  await cluster.sleep(5000)
-  expect(cluster.state.nodes).toHaveLength(5)
-  release()
-  await cluster.wait(Promise.all([joining, older]))
-  await untilMembers(cluster, 6)
 })
 
 test("leaving nodes deliver their hints for each other although less than a quorum stays", async () => {

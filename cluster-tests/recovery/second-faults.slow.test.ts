@@ -3,7 +3,8 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
-import { operate, run, startOperation } from "../simulated/members.ts"
+import { holdStep } from "../simulated/hold-step.ts"
+import { operate, run, startOperation, untilMembers } from "../simulated/members.ts"
 import {
   LIVE,
   SCAN,
@@ -70,6 +71,8 @@ test("a refill during a movement also asks the sources of the ranges that its no
   await run(cluster, 1, `UPDATE ks.t SET v = 2 WHERE k IN (${keys(100, 60).join()})`, CONSISTENCY.all)
   cluster.kill(5)
   await cluster.sleep(10_000)
+  // The first refill can let the movement finish, which would interrupt the second.
+  const release = holdStep("copy")
   const removal = startOperation(cluster, 1, "removenode", { host: "10.0.0.5" })
   for (let step = 0; step < 5000 && damaged.some(({ metadata }) => metadata.current().move === null); step++)
     await cluster.sleep(1)
@@ -86,7 +89,10 @@ test("a refill during a movement also asks the sources of the ranges that its no
   }
   await cluster.sleep(15_000)
   for (const node of [1, 4]) await refill(cluster, node, "accept-loss")
+  release()
   await cluster.wait(removal)
+  await untilMembers(cluster, 7)
+  await cluster.sleep(1000)
   expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual(LIVE)
 })
 

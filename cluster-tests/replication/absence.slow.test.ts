@@ -67,6 +67,8 @@ test("hint delivery is rate-limited only while clients are being served", async 
   await cluster.sleep(1000)
   await cluster.wait(parts.rateLimiter.take(0))
   for (let k = 0; k < 600; k++) await run(cluster, 1, `INSERT INTO ks.plain (k) VALUES (${k})`, CONSISTENCY.one)
+  // The limiter measures the load over at least 200 ms.
+  await cluster.sleep(200)
   void cluster.startNode(3)
   for (let left = 400; left > 0; left--) {
     await run(cluster, 1, "SELECT k FROM ks.plain WHERE k = 1", CONSISTENCY.one)
