@@ -27,12 +27,16 @@ test("a counter update that loses its quorum while the leader syncs is not repor
 
 test("a TRUNCATE rejected for lack of a voter majority removes nothing, and does not fail the run", async () => {
   // Four of seven replicas are a quorum, but two of five voters are not a majority.
-  // The seed decides the order of joining, and so makes the first three nodes voters.
+  // The seed decides the order of joining, and so whether the first three nodes are voters.
   const text =
     "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
-  const { failure, history } = await run(text, 3)
-  expect(failure).toBeNull()
-  expect(textTimeLine(history)).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
+  const timeLines: string[] = []
+  for (const seed of [1, 2, 3, 4, 5, 6]) {
+    const { failure, history } = await run(text, seed)
+    expect(failure, `seed ${seed}`).toBeNull()
+    timeLines.push(textTimeLine(history))
+  }
+  expect(timeLines.join("\n")).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
 })
 
 test.each([
