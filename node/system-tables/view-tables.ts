@@ -18,7 +18,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
     regular: {
       advice: [
         TEXT,
-        "Why the other [form of aggregation](../views/totals.md) would suit the view better, that its totals do not fit in memory, or that its buckets close too early.",
+        "Why the other [form of aggregation](../views/totals.md) would suit the view better, that its totals do not fit in memory, that its buckets close too early, or why it lacks the corrections of this release.",
       ],
       aggregation: [
         TEXT,
