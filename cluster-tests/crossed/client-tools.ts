@@ -100,7 +100,10 @@ export const CLIENT_TOOLS: readonly Tool[] = [
       const loaded = KINDS.filter(({ name }) => errors[name] === null)
       const definitions = await ofEach((kind) => target.definition(kind), loaded)
       return async (kind) => {
-        if (VIEWS.includes(kind) && kind.name !== "classic") expect(errors[kind.name]).toContain("DESCRIBE")
+        // These only rekey, so their export is the Cassandra-style view with the same rows.
+        if (["plain_sql", "synchronous"].includes(kind.name))
+          expect(definitions[kind.name]?.replace(kind.name, "classic")).toBe(definitions["classic"])
+        else if (VIEWS.includes(kind) && kind.name !== "classic") expect(errors[kind.name]).toContain("DESCRIBE")
         else expect(definitions[kind.name]).toBe(await cluster.definition(kind))
       }
     },
