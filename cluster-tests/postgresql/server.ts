@@ -12,10 +12,10 @@ export class PostgresServer {
   readonly #programs = findPrograms()
   readonly #directory = mkdtempSync(join(tmpdir(), "belvedere-pg-"))
 
-  constructor() {
+  /** Views map the case of letters as "C.UTF-8" does, but their regular expressions have the classes of "C". */
+  constructor(characterType: "C" | "C.UTF-8" = "C") {
     if (USER !== null) chownSync(this.#directory, USER.uid, USER.gid)
-    // Like views, the server sorts texts by their bytes, and maps the case of all letters.
-    const locale = ["--locale=C", "--lc-ctype=C.UTF-8"]
+    const locale = ["--locale=C", `--lc-ctype=${characterType}`]
     this.#exec("initdb", ["-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", ...locale, "--no-sync"])
     const options = `-c listen_addresses='' -k '${this.#directory}' -c fsync=off -c timezone=UTC -c jit=off`
     this.#exec("pg_ctl", ["-D", "data", "-l", "log", "-w", "-t", "200", "-o", options, "start"])

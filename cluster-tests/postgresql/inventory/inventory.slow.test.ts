@@ -11,7 +11,7 @@ const tested = new Set<string>()
 const differences: string[] = []
 
 beforeAll(() => {
-  const server = new PostgresServer()
+  const server = new PostgresServer("C.UTF-8")
   try {
     const accepted = generatedCases().filter((each) => compileCase(each) !== null)
     const probes = postgresResults(
