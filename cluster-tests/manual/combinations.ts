@@ -35,9 +35,8 @@ export async function stagesTable(): Promise<string> {
   return `${table(["Input", ...Object.keys(OPERATORS).map(labelOf)], rows).join("")}\n`
 }
 
-/** Under 'cql', no stage is added to keep null keys. */
 async function start(): Promise<ExampleSession> {
-  const session = await ExampleSession.start(1, "cql")
+  const session = await ExampleSession.start(1)
   for (const statement of [CREATE_KEYSPACE, "USE ks", ...TABLES.map(createTable)]) await session.query(statement)
   return session
 }

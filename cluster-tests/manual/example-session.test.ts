@@ -3,13 +3,14 @@ import { ExampleSession } from "./example-session.ts"
 
 const SCHEMA = `
   CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
-  CREATE TABLE ks.t (id int PRIMARY KEY, a int);`
+  CREATE TABLE ks.t (id int PRIMARY KEY, a int, b int);`
 const QUIET = "SELECT a FROM ks.t WHERE id = 1;"
-const WARNING = "CREATE MATERIALIZED VIEW ks.v AS SELECT a, count(*) FROM ks.t GROUP BY a WITH semantics = 'cql';"
+const WARNING = `CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
+  WHERE a IS NOT NULL AND id IS NOT NULL AND b IS NOT NULL PRIMARY KEY (a, id);`
 const FAILING = "SELECT missing FROM ks.t;"
 
 async function run(script: string): Promise<string> {
-  const session = await ExampleSession.start(1, "sql")
+  const session = await ExampleSession.start(1)
   await session.run(SCHEMA)
   return session.run(script)
 }

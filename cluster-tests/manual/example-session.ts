@@ -6,7 +6,6 @@ import { cellOf, gridText, tableText, valueCell } from "../../cli/shell/display/
 import { CONSISTENCY, type Consistency, ERROR_CODE } from "../../cql/errors.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
 import { selectedPart } from "../../cql/language/subscription-text.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 import { OperationError } from "../../node/admin/member-operations.ts"
 import type { OperationResponse } from "../../node/admin/operations.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
@@ -34,9 +33,9 @@ export class ExampleSession {
     this.#backEnd = backEnd
   }
 
-  static async start(nodes: number, viewSemantics: ViewSemantics): Promise<ExampleSession> {
+  static async start(nodes: number): Promise<ExampleSession> {
     const options = { seed: 1, nodes, replicationFactor: nodes, flushAfterWrites: false, hasViewExtensions: true }
-    return new ExampleSession(await SimulatedBackEnd.start({ ...options, viewSemantics }))
+    return new ExampleSession(await SimulatedBackEnd.start(options))
   }
 
   /** Requests one page. Rejects with ServerError. */

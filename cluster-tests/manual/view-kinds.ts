@@ -165,7 +165,7 @@ async function run(session: ExampleSession, statement: string): Promise<void> {
 }
 
 async function start(): Promise<ExampleSession> {
-  const session = await ExampleSession.start(1, "sql")
+  const session = await ExampleSession.start(1)
   await session.run(SCHEMA)
   return session
 }

@@ -36,7 +36,7 @@ test.for(PAGES)("%s", async (page) => {
 })
 
 async function withResults(page: string): Promise<string> {
-  const session = await ExampleSession.start(3, "sql")
+  const session = await ExampleSession.start(3)
   await session.run(readFileSync(join(ROOT, "examples/market.cql"), "utf8"))
   const replacements: string[] = []
   for (const match of page.matchAll(PART)) {

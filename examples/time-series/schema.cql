@@ -14,11 +14,11 @@ CREATE TABLE sensors.hours (device text, hour timestamp, total double, samples b
 CREATE MATERIALIZED VIEW sensors.open_hours AS
   SELECT device, date_trunc('hour', ts) AS hour, sum(value) AS total, count(value) AS samples
   FROM sensors.readings GROUP BY 1, 2
-  WITH semantics = 'sql' AND fills = {'table': 'hours'};
+  WITH fills = {'table': 'hours'};
 
 CREATE TABLE sensors.days (device text, day timestamp, total double, samples bigint, PRIMARY KEY (device, day))
   WITH default_time_to_live = 31536000;
 CREATE MATERIALIZED VIEW sensors.open_days AS
   SELECT device, date_trunc('day', hour) AS day, sum(total) AS total, sum(samples)::bigint AS samples
   FROM sensors.hours GROUP BY 1, 2
-  WITH semantics = 'sql' AND fills = {'table': 'days'};
+  WITH fills = {'table': 'days'};

@@ -12,7 +12,7 @@ const LATEST = "SELECT ts AS time, value FROM sensors.readings WHERE device = :d
 const SILENT = `
   PREVIEW SELECT device FROM sensors.devices d WHERE NOT EXISTS (
     SELECT 1 FROM sensors.readings r WHERE r.device = d.device AND r.ts > now() - :silence::interval)
-  ORDER BY device WITH semantics = 'sql'`
+  ORDER BY device`
 
 // The view also supplies the previous hour, because the table gets that row only shortly after the hour ends.
 const HOURLY = `
