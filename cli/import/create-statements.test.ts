@@ -5,7 +5,7 @@ import { DIALECTS } from "../../data/schema/dialect.ts"
 import { ServerError } from "../client/response.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
 import { readDialectFeatures } from "./dialect-features.ts"
-import { mayDefaultToSql, readKeyspace } from "./read-schema.ts"
+import { readKeyspace } from "./read-schema.ts"
 import { fitReplication } from "./replication.ts"
 import { Reader } from "./session.ts"
 import { translateOptions } from "./table-options.ts"
@@ -210,21 +210,15 @@ test("Cassandra 6's dictionary compression becomes Zstandard, not the default", 
   })
 })
 
-test("views keep their semantics if the target may default to 'sql'", async () => {
+test("views get no semantics, and lose the option semantics = 'cql'", async () => {
   const view = { view_name: "v", base_table_name: "t", include_all_columns: true, where_clause: "k IS NOT NULL" }
   const server = new OldServer({ tables: [], views: [view], columns: [column("v", "k", "partition_key")] })
   const keyspace = (await readKeyspace(server, "old"))!
-  const describedViews = ["comment = 'AND semantics = ''sql''';", "comment = ''\n    AND semantics = 'sql';"].map(
-    (options) => ({ name: "v", create_statement: `CREATE MATERIALIZED VIEW old.v AS SELECT * FROM t WITH ${options}` }),
-  )
-  const optionsOf = (mayBeSql: boolean): unknown[] =>
-    [keyspace, { ...keyspace, describedViews }]
-      .flatMap((each) => derivedCreations(each, undefined, mayBeSql))
-      .map(({ text }) => text.split(" WITH ")[1])
-  expect(optionsOf(await mayDefaultToSql(server))).toEqual([
-    "semantics = 'cql'",
-    "comment = 'AND semantics = ''sql''' AND semantics = 'cql';",
-    "comment = ''\n    AND semantics = 'sql';",
-  ])
-  expect(optionsOf(false).slice(0, 2)).toEqual([undefined, "comment = 'AND semantics = ''sql''';"])
+  const kept = ["comment = 'x AND semantics = ''cql''';", "comment = ''\n    AND semantics = 'sql';"]
+  const describedViews = [...kept, "comment = ''\n    AND semantics = 'cql';"].map((options) => ({
+    name: "v",
+    create_statement: `CREATE MATERIALIZED VIEW old.v AS SELECT * FROM t WITH ${options}`,
+  }))
+  const creations = [keyspace, { ...keyspace, describedViews }].flatMap((each) => derivedCreations(each))
+  expect(creations.map(({ text }) => text.split(" WITH ")[1])).toEqual([undefined, ...kept, "comment = '';"])
 })

@@ -40,23 +40,17 @@ export function baseCreations(keyspace: Keyspace, dataCenters: DataCenters, fact
 export function derivedCreations(
   { name, tables, indexes, views, describedViews }: Keyspace,
   dialect: Dialect = DEFAULT_DIALECT,
-  mayDefaultToSql = false,
 ): Creation[] {
-  // A view whose statement lacks the option has CQL's semantics at the source.
-  const pinned = mayDefaultToSql ? ["semantics = 'cql'"] : []
   const described = describedViews?.map((view): Creation => {
     const index = view.create_statement.replace(/^CREATE (UNIQUE )?INDEX/, "$& IF NOT EXISTS")
     if (index !== view.create_statement)
       return { kind: "index", name: `${quoteIdentifier(name)}.${view.name}`, text: index, notes: [] }
     const given = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
-    const isExplicit = / AND semantics = '[cs]ql';$/.test(given)
-    const text = isExplicit ? given : given.replace(/;$/, `${["", ...pinned].join(" AND ")};`)
+    // Earlier releases print this option for extended views too, for which the target refuses it.
+    const text = given.replace(/\s+AND semantics = 'cql';$/, ";")
     return { kind: "view", name: `${quoteIdentifier(name)}.${view.name}`, text, notes: [] }
   })
-  return [
-    ...indexes.map((row) => createIndex(name, row, tables, dialect)),
-    ...(described ?? views.map((view) => createView(view, pinned))),
-  ]
+  return [...indexes.map((row) => createIndex(name, row, tables, dialect)), ...(described ?? views.map(createView))]
 }
 
 function inDependencyOrder(types: readonly TypeRow[]): TypeRow[] {
@@ -119,10 +113,10 @@ function columnType(name: string, type: string): string {
   return type === "empty" && /^value\d*$/.test(name) ? stringLiteral(EMPTY_CLASS) : type
 }
 
-function createView(view: Table, options: readonly string[]): Creation {
+function createView(view: Table): Creation {
   const selection = view.row["include_all_columns"] === true ? "*" : names(view.columns)
   const base = qualified(view.keyspace, view.row["base_table_name"] as string)
-  const { text, notes } = withClause(view, options)
+  const { text, notes } = withClause(view)
   const rest = `AS SELECT ${selection} FROM ${base} WHERE ${view.row["where_clause"] as string} ${primaryKey(view)}${text}`
   return { ...creation("view", view.keyspace, view.name, rest), notes }
 }
@@ -145,10 +139,7 @@ function primaryKey({ columns }: Table): string {
   return `PRIMARY KEY ((${partitionKey})${clustering === "" ? "" : `, ${clustering}`})`
 }
 
-function withClause(
-  { columns, isCompact, row }: Table,
-  more: readonly string[] = [],
-): Pick<Creation, "text" | "notes"> {
+function withClause({ columns, isCompact, row }: Table): Pick<Creation, "text" | "notes"> {
   const order = columns
     .filter(({ kind }) => kind === "clustering")
     .map((column) => `${quoted(column.column_name)} ${/desc/i.test(column.clustering_order) ? "DESC" : "ASC"}`)
@@ -157,7 +148,6 @@ function withClause(
     ...(isCompact ? ["COMPACT STORAGE"] : []),
     ...(order.length > 0 ? [`CLUSTERING ORDER BY (${order.join(", ")})`] : []),
     ...clauses,
-    ...more,
   ]
   return { text: all.length === 0 ? "" : ` WITH ${all.join(" AND ")}`, notes }
 }

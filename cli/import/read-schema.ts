@@ -88,11 +88,12 @@ export async function isBelvedere(reader: Reader): Promise<boolean> {
   return (await reader.prepare("SELECT * FROM system_views.view_status").catch(nullIfRejected)) !== null
 }
 
-/** Whether new views get the semantics 'sql', or the role may not find that out. */
-export async function mayDefaultToSql(reader: Reader): Promise<boolean> {
-  const query = "SELECT value FROM system_views.settings WHERE name = 'view_semantics'"
-  const rows = await reader.objects<{ value: string }>(query).catch(nullIfRejected)
-  return rows === null || rows[0]?.value === "sql"
+/** Returns the qualified names of the keyspace's views that follow SQL, or null if the server does not tell. */
+export async function sqlViews(reader: Reader, keyspace: string): Promise<ReadonlySet<string> | null> {
+  const query = `SELECT * FROM system_views.view_status WHERE keyspace_name = ${stringLiteral(keyspace)}`
+  const rows = await reader.objects<{ view_name: string; semantics?: string }>(query).catch(nullIfRejected)
+  const names = rows?.filter(({ semantics }) => semantics === "sql").map((row) => displayName(keyspace, row.view_name))
+  return names === undefined ? null : new Set(names)
 }
 
 /** Returns the names of the keyspaces that users created. */

@@ -10,7 +10,7 @@ import { displayName } from "./cql-text.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
 import { neededOption, readDialect, readDialectFeatures } from "./dialect-features.ts"
 import type { MigrationOptions } from "./migration-options.ts"
-import { type Keyspace, type Table, isBelvedere, mayDefaultToSql, readKeyspace, userKeyspaces } from "./read-schema.ts"
+import { type Keyspace, type Table, isBelvedere, readKeyspace, sqlViews, userKeyspaces } from "./read-schema.ts"
 import { type Pairs, correctDifferences, listDifferences } from "./reconcile.ts"
 import type { DataCenters } from "./replication.ts"
 import { type Reader, RetriesExhaustedError, nullIfRejected } from "./session.ts"
@@ -146,8 +146,8 @@ class Import {
     const dialect = await readDialect(target)
     await this.#addDialectFeatures(keyspace, dialect)
     const created: Creation[] = []
-    const derived = derivedCreations(keyspace, dialect, await mayDefaultToSql(target))
-    for (const creation of derived) if (await this.#create(creation)) created.push(creation)
+    for (const creation of derivedCreations(keyspace, dialect)) if (await this.#create(creation)) created.push(creation)
+    await this.#noteChangedSemantics(keyspace, created)
     for (const creation of created) {
       try {
         await waitForBuild(target, creation, report)
@@ -158,6 +158,18 @@ class Import {
         report.note(error.message)
       }
     }
+  }
+
+  /** Belvedere up to 0.8.0 has extended views that do not follow SQL. */
+  async #noteChangedSemantics({ name, describedViews }: Keyspace, created: readonly Creation[]): Promise<void> {
+    if (describedViews === null || describedViews.length === 0) return
+    const { source, target, report } = this.#transfer
+    const [before, after] = [await sqlViews(source, name), await sqlViews(target, name)]
+    for (const view of created)
+      if (before?.has(view.name) === false && after?.has(view.name) === true)
+        report.note(
+          `view ${view.name}: follows SQL, unlike the source's, so its types, column names and rows may differ`,
+        )
   }
 
   async #addDialectFeatures(keyspace: Keyspace, dialect: Dialect): Promise<void> {

@@ -5,7 +5,7 @@ import type { S3Options } from "../backup/s3/location.ts"
 import { ServerError } from "../client/response.ts"
 import { displayName, qualified, quoted } from "../import/cql-text.ts"
 import { readDialect } from "../import/dialect-features.ts"
-import { isBelvedere, mayDefaultToSql } from "../import/read-schema.ts"
+import { isBelvedere } from "../import/read-schema.ts"
 import type { Report } from "../import/report.ts"
 import { readNodes } from "../import/run-import.ts"
 import { type Writer, nullIfRejected } from "../import/session.ts"
@@ -46,7 +46,6 @@ export async function importSSTables(destination: Destination, options: SSTableO
     dataCenters: (await readNodes(target)).dataCenters,
     factor: options.replicationFactor,
     dialect: await readDialect(target),
-    mayDefaultToSql: await mayDefaultToSql(target),
   }
   return withFileTree(options.sstables, options, async (tree) => {
     const plan = planImport(tree, options, cluster)

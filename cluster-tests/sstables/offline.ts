@@ -18,7 +18,7 @@ import { type Answers, KEYSPACE } from "./answers.ts"
 
 export function planOf(tree: FileTree, options: PlanOptions = {}): Plan {
   const dataCenters = new Map([["datacenter1", 1]])
-  return planImport(tree, options, { dataCenters, factor: undefined, dialect: DEFAULT_DIALECT, mayDefaultToSql: false })
+  return planImport(tree, options, { dataCenters, factor: undefined, dialect: DEFAULT_DIALECT })
 }
 
 /** Runs every statement twice, as a resumed import does. */

@@ -23,7 +23,6 @@ export interface SchemaTarget {
   readonly dataCenters: DataCenters
   readonly factor: number | undefined
   readonly dialect: Dialect
-  readonly mayDefaultToSql: boolean
   wants(keyspace: string): boolean
 }
 

@@ -81,7 +81,7 @@ class ScriptReader {
       this.#drafts.set(name, { keyspace, statement, columns: columnTexts(text, "(") })
     } else if (statement.kind === "createView") {
       const named = this.#declare(statement.view, statement.properties)
-      elements.push({ kind: "view", ...named, ...viewText(named.keyspace, statement, this.#target.mayDefaultToSql) })
+      elements.push({ kind: "view", ...named, ...viewText(named.keyspace, statement) })
     } else if (statement.kind === "createIndex") {
       const { table, index, targets } = statement
       repeatable("index", {

@@ -46,7 +46,7 @@ export function readSystemSchema(sstablesOf: (table: string) => readonly SSTable
     const rowsOf: RowsOf = <T>(table: string) => all.get(table)?.filter((each) => each["keyspace_name"] === name) as T[]
     const keyspace = keyspaceOf(name, row, rowsOf)
     const base = baseCreations(keyspace, target.dataCenters, target.factor)
-    for (const creation of [...base, ...derivedCreations(keyspace, target.dialect, target.mayDefaultToSql)])
+    for (const creation of [...base, ...derivedCreations(keyspace, target.dialect)])
       result.elements.push({ ...creation, keyspace: name })
     for (const table of [...keyspace.tables, ...keyspace.views])
       result.tables.push({ keyspace: name, table: table.name, id: (table.row["id"] as string).replaceAll("-", "") })

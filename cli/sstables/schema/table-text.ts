@@ -44,9 +44,9 @@ export function tableText(
   return withOptions(start, { ...statement, clusteringOrder }, statement.compactStorage ? ["COMPACT STORAGE"] : [])
 }
 
-export function viewText(keyspace: string, statement: CreateViewStatement, mayDefaultToSql: boolean): Text {
+export function viewText(keyspace: string, statement: CreateViewStatement): Text {
   const start = `CREATE MATERIALIZED VIEW IF NOT EXISTS ${qualified(keyspace, statement.view.name)} AS ${statement.queryText}`
-  return withOptions(start, statement, mayDefaultToSql ? ["semantics = 'cql'"] : [])
+  return withOptions(start, statement, [])
 }
 
 /** Returns the properties in the form of a row of system_schema. */
