@@ -216,18 +216,3 @@ test("a repair counts the cached sums again", async () => {
   await session.run("REPAIR MATERIALIZED VIEW k.v")
   expect(work().entries).toBe(ROWS)
 })
-
-test.for([true, false])("the warning of a wrapped sum outlasts a restart (clean: %s)", async (isClean) => {
-  const session = await ViewSession.start(1, { nodes: 1 }, 1)
-  const warningsAfter = async (statement: string): Promise<string> => {
-    await session.run(statement)
-    await session.cluster.sleep(11_000)
-    return String((await session.run("SELECT * FROM k.v")).warnings)
-  }
-  await session.run("UPDATE k.t SET a = 1, b = 2147483647 WHERE p IN (1, 2)")
-  await warningsAfter("CREATE MATERIALIZED VIEW k.v AS SELECT a, sum(b) AS n FROM k.t GROUP BY a ORDER BY n LIMIT 1")
-  await (isClean ? stopCleanly(session) : session.cluster.kill(1))
-  await session.cluster.restart(1)
-  expect(await warningsAfter("WAIT FOR VIEW k.v")).toMatch("wrapped around")
-  expect(await warningsAfter("DELETE FROM k.t WHERE p = 1")).not.toMatch("wrapped around")
-})

@@ -10,7 +10,6 @@
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName, orRefusal } from "../../cql/errors.ts"
 import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"
 import { bindTerms } from "../../cql/expressions/selection.ts"
-import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
 import type { Matches, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { CompiledPreview } from "../../cql/preview/compile-preview.ts"
 import { explainReads, limitAdvice } from "../../cql/preview/describe-reads.ts"
@@ -149,7 +148,6 @@ export class PreviewExecution {
     const warnings = [
       ...(reply.warnings ?? []),
       ...(pagingState === null ? plan.warnings : []),
-      ...(hasWrapWarning([...run.warnings, ...page.warnings]) ? [`${subject} ${WRAPPED_SUM}`] : []),
       ...(workspace.omittedRows > 0 ? [`${subject} ${omissionWarning(workspace.omittedRows)}`] : []),
     ]
     if (warnings.length > 0) reply.warnings = warnings

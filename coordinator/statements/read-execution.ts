@@ -100,8 +100,6 @@ export class ReadExecution {
     const isTransaction = readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata)
     const rewriting = isTransaction ? undefined : chosenPlan.rewriting
     const usedPlan = (rewriting && chooseRewrite(rewriting, options, this.#deps, session)) ?? chosenPlan
-    if (usedPlan.standIn !== undefined)
-      this.#viewReads.adviseOfSemantics(usedPlan.table, usedPlan.standIn.advice, reply)
     if (isTransaction || usedPlan.standIn?.needs === "transaction")
       return finishAsync(this.#transactions.page(usedPlan, options, reply, isChanged), reply, session)
     const wait = this.#viewReads.current.wait(usedPlan.table, options, reply)

@@ -23,7 +23,6 @@ import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName, shownName } from "../../data/schema/logical-schema.ts"
 import { SWITCH_WAIT_MS } from "./pending-versions.ts"
-import { WRAPPED_SUM } from "../../cql/functions/wrapped-sums.ts"
 import { CurrentReads } from "./current-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { whyNotAtomic } from "../../data/views/atomic-views.ts"
@@ -52,7 +51,6 @@ export class ViewReads {
   readonly #stalls: ViewStalls
   /** The warnings that follow from the definition of a view. */
   readonly #differences = new WeakMap<TableSchema, readonly string[]>()
-  readonly #nextAdviceMs = new WeakMap<TableSchema, number>()
   #snapshot: Snapshot | null = null
   /**
    * The state of each view that is not fully built, or that depends on refreshes.
@@ -118,7 +116,6 @@ export class ViewReads {
     if (omitted > 0) warn(reply, view, omissionWarning(omitted))
     const stall = this.#stalls.of(view)
     if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
-    if (this.#stalls.hasWrappedSum(view)) warn(reply, view, WRAPPED_SUM)
     if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
     // An index is as stale as its view.
     const owner = this.#metadata.current().schema.tableById(view.view?.innerOf ?? 0) ?? view
@@ -127,14 +124,6 @@ export class ViewReads {
     const warning = warningOf(owner, caveat, nowSeconds)
     if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
-  }
-
-  /** Sends `StandIn.advice`, at most once a minute for each view. */
-  adviseOfSemantics(view: TableSchema, advice: readonly string[], reply: Pick<Reply, "warnings">): void {
-    const nowMs = this.#clock.monotonicMs()
-    if (advice.length === 0 || nowMs < (this.#nextAdviceMs.get(view) ?? -Infinity)) return
-    this.#nextAdviceMs.set(view, nowMs + 60_000)
-    reply.warnings = [...(reply.warnings ?? []), ...advice]
   }
 
   #differencesOf(view: TableSchema): readonly string[] {

@@ -20,7 +20,6 @@ import { MemoryTable } from "./memory-table.ts"
 import type { ComputingRequest } from "./computing-request.ts"
 import { MAX_WORKSPACE_BYTES } from "./workspaces.ts"
 import { plainRow } from "../entries/plain-row.ts"
-import { WRAPPED_SUM } from "../../../cql/functions/wrapped-sums.ts"
 
 /** Returns the table's rows from the workspace, after filling them in if it lacks them. Rejects with RequestErrors. */
 export async function filledTable(run: ComputingRequest, table: TableSchema): Promise<MemoryTable> {
@@ -81,7 +80,6 @@ export async function* resultPages(run: ComputingRequest, result: TableSchema): 
   const tracker: ChangeTracker = {
     expires: (_table, _key, _clustering, seconds) => run.expires(seconds),
     changes: (_row, atMs) => run.expires(Math.ceil(atMs / 1000)),
-    wraps: () => run.warnings.add(WRAPPED_SUM),
   }
   // Computing rows on one node takes no other dependencies.
   const deps = { self: 0, clock, sizes: run.sizes, functions, coordinator } as StageDeps

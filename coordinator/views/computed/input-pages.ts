@@ -1,5 +1,4 @@
 // Runs one SELECT of a computed query, page by page, and returns its rows as those of the input (cql/preview/inputs.ts).
-import { WRAPPED_SUM, hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
 import type { ReadPlan } from "../../../cql/plan.ts"
 import type { Input } from "../../../cql/preview/inputs.ts"
 import type { BoundValues } from "../../../cql/request.ts"
@@ -57,7 +56,6 @@ export class InputPages {
       const select = this.#plan.bind(options, refreshedAt(this.#input.source) ?? run.nowSeconds)
       for (let command = select.next(); command !== null; command = select.next()) await run.read(command, select)
       const page = select.result()
-      if (hasWrapWarning(page.warnings)) run.warnings.add(WRAPPED_SUM)
       const bytes = page.rows.length
       if (2 * bytes < run.sizes.stagePageBytes) this.#pageRows = Math.min(2 * this.#pageRows, run.sizes.stagePageRows)
       return {

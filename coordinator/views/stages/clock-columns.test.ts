@@ -25,7 +25,7 @@ test.for([
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
   sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   sandbox.run("CREATE TABLE e (id int PRIMARY KEY, at timestamp, n int)")
-  sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT * FROM e WHERE ${condition} WITH semantics = 'sql'`)
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT * FROM e WHERE ${condition}`)
   const source = sandbox.schema.tableById(sandbox.table("v$1").id)!
   const clock = new ClockColumns(source, ["at", "n"], (error) => expect.fail(String(error)))
   for (let hours = 0.3; hours < 30; hours += 2) {

@@ -24,13 +24,11 @@ import { type ChangeTracker, type RowPage, StageRows } from "./stage-rows.ts"
 import type { PageEnd, RowOwner } from "./stored-page.ts"
 import type { FillHooks } from "./fill-hooks.ts"
 import { refreshedAt } from "../state/view-state.ts"
-import { WrappedExtents } from "./wrapped-extents.ts"
 
 const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
 const MAX_YIELD_MS = 2000
 const YIELD_POLL_MS = 10
-const RECHECK_PAUSE_MS = 10
 
 /** The differences that an update did not leave to another, and the end of the part that it covered. */
 export interface Update extends Comparison {
@@ -66,7 +64,6 @@ export class StagePages {
   readonly result: TableSchema
   /** Set if the result is a user's table. */
   readonly fill: FillHooks | null
-  readonly wrapped = new WrappedExtents()
   isStopped = false
   /** The number of updates that have written rows. */
   writes = 0
@@ -111,22 +108,6 @@ export class StagePages {
         fillKeys: this.fill?.open.keys,
       })
     return this.#rows
-  }
-
-  get hasWrappedSum(): boolean {
-    return !this.wrapped.isEmpty
-  }
-
-  /** Finds out in the background whether that still holds. */
-  recheckWrappedSums(): void {
-    const { self, clock } = this.#deps
-    this.wrapped
-      .recheck(async (extent, tracker) => {
-        const { end } = await this.rows.computed({ extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }, tracker)
-        await clock.sleep(RECHECK_PAUSE_MS)
-        return this.rest(extent, end)
-      })
-      .catch((error: unknown) => this.failed(error))
   }
 
   /** Reports the error if it is a bug, and returns its text. */
@@ -207,8 +188,7 @@ export class StagePages {
       bookmarks !== null && extent.target.kind === "partition"
         ? { bookmarks }
         : { extent: this.rows.upTo(extent, stored.end) }
-    const wraps = (): void => this.wrapped.add(extent)
-    const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input, wraps })
+    const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
     const { differences: all, rows, end } = comparePages(this.result, stored, computed, abandoned)
     const differences = this.fill?.owned(all, computed.inputRows, nowMs) ?? all

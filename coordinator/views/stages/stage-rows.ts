@@ -26,7 +26,6 @@ import { tolerantSchema } from "../entries/tolerant-schema.ts"
 import { WindowBookmarks } from "./window-bookmarks.ts"
 import { type Reach, reachOf, widened } from "./window-reach.ts"
 import { TurnBudget } from "../../../runtime/turn-budget.ts"
-import { hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
 import { RowWorkError } from "../../../cql/functions/json/row-work.ts"
 import { type Parameters, withParameters } from "../../../cql/terms/parameters.ts"
 import { memoized } from "../../../data/schema/schema-changes.ts"
@@ -70,8 +69,6 @@ export type RowDeps = Pick<StageDeps, "self" | "clock" | "sizes" | "functions"> 
 export interface ChangeTracker extends ReadTracker {
   /** Reports the next time at which the clock changes a row, adds it or removes it. */
   changes?(row: GroupPosition, atMs: number): void
-  /** Reports that a sum in the page has wrapped around. */
-  wraps?(): void
 }
 
 /** Returns the second as of which a view is read, or null for the present. */
@@ -296,7 +293,6 @@ export class StageRows {
       if (pause !== undefined) await pause
     }
     const page = withParameters(this.#parameters, () => select.result())
-    if (hasWrapWarning(page.warnings)) tracker.wraps?.()
     const rows = this.#decode(page)
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
     const end = page.pagingState === null ? null : (rows.at(-1) as SourceRow)

@@ -57,7 +57,6 @@ export interface PendingWork {
   readonly latestSeconds: number
   readonly nextFullScanMs: number
   readonly refreshedSeconds: number | null
-  readonly hasWrappedSum?: true
   readonly fill?: SavedFill
 }
 
@@ -182,7 +181,6 @@ export class Stage implements StageParts {
       latestSeconds: this.pages.latestSeconds,
       nextFullScanMs: this.#nextFullScanMs,
       refreshedSeconds: this.#refreshedSeconds,
-      ...(this.pages.hasWrappedSum && { hasWrappedSum: true }),
       ...(this.pages.fill && { fill: this.pages.fill.saved }),
     }
   }
@@ -307,22 +305,12 @@ export class Stage implements StageParts {
     this.#listeners.push(remove)
   }
 
-  #resume({
-    groups,
-    buckets,
-    timers,
-    latestSeconds,
-    nextFullScanMs,
-    refreshedSeconds,
-    hasWrappedSum,
-    fill,
-  }: PendingWork): void {
+  #resume({ groups, buckets, timers, latestSeconds, nextFullScanMs, refreshedSeconds, fill }: PendingWork): void {
     const { pages, marks, claims, depth } = this
     pages.latestSeconds = latestSeconds
     this.#nextFullScanMs = nextFullScanMs
     this.#refreshedSeconds = refreshedSeconds
     this.#expiries.restore(timers)
-    if (hasWrappedSum === true) pages.wrapped.addEverything()
     if (buckets !== "0") marks.markBuckets(BigInt(`0x${buckets}`))
     if (fill === undefined) for (const id of groups) marks.inputChanged(id)
     else marks.enqueue(new Set(groups))
