@@ -50,7 +50,7 @@ function works(rows: number): Work[] {
     { name: "8,000 writes a second", requests: { ...write, connections: 8, outstanding: 128, rate: 8000 } },
     { name: "a scan", requests: scan(rows) },
     { name: "a sort", requests: sort, isExtension: true },
-    { name: "a build in stages", view: `${view} WITH semantics = 'sql'`, isExtension: true },
+    { name: "a build in stages", view, isExtension: true },
     { name: "a view build", view: `SELECT a, pk FROM bench.large ${BY_A}` },
   ]
 }

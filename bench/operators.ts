@@ -86,7 +86,7 @@ async function measure(
     await concurrently(orders, (id) => tables.execute(update, { id }))
     await untilCurrent()
   }
-  if (query !== null) await tables.execute(`CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`)
+  if (query !== null) await tables.execute(`CREATE MATERIALIZED VIEW v AS ${query}`)
   await untilCurrent()
   await bench.pauseScrubs()
   // Writes also update the caches that this read fills.

@@ -18,7 +18,6 @@ import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
 import { formatEndpoint } from "../runtime/endpoint.ts"
-import type { ViewSemantics } from "../data/schema/view-descriptor.ts"
 import { isMemberDirectory } from "../node/support/member-directory.ts"
 import { type ConsoleOptions, consolePlace } from "./options/console-options.ts"
 import type { StartConsole } from "../node/admin/console-host.ts"
@@ -303,7 +302,6 @@ interface NodeOptions extends VolumeOptions, ConfigFileOptions, ConsoleOptions, 
   readonly dynamicDataMasking: boolean
   readonly dialect: DialectName
   readonly materializedViewExtensions: boolean
-  readonly viewSemantics?: ViewSemantics
   readonly guardrail?: GuardrailSettings
   readonly readTimeout: number
   readonly rangeTimeout: number
@@ -323,8 +321,6 @@ interface NodeOptions extends VolumeOptions, ConfigFileOptions, ConsoleOptions, 
 async function runNodes(given: NodeOptions, args: readonly string[]): Promise<void> {
   if (given.listIgnoredSettings === true) return listIgnoredSettings(given)
   if (given.recordRequests && !given.testing) throw new Error("--record-requests requires --testing")
-  if (given.viewSemantics === "sql" && !given.materializedViewExtensions)
-    throw new Error("--view-semantics sql cannot be combined with --no-materialized-view-extensions")
   const options = await (
     await import("./options/resolve-addresses.ts")
   ).resolveAddresses({ ...given, data: chooseDirectory(given) })
@@ -410,7 +406,6 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     hasColumnMasks: options.dynamicDataMasking,
     dialect: options.dialect,
     hasViewExtensions: options.materializedViewExtensions,
-    viewSemantics: options.viewSemantics,
     userDefinedFunctions: options.userDefinedFunctions
       ? { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: options.functionTimeout }
       : null,

@@ -16,7 +16,7 @@ import { type Change, type Rows, times } from "../view-costs/workload.ts"
 import { type Shop, TABLES } from "./shop.ts"
 
 const NETWORK = "127.64.10"
-const OPTIONS = `--seeds ${NETWORK}.1:7000 --testing --view-semantics sql --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
+const OPTIONS = `--seeds ${NETWORK}.1:7000 --testing --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
 const PAGE_ROWS = 5000
 /** Longer than the delays after which nodes begin background work. */
 const QUIET_MS = 1500

@@ -19,7 +19,7 @@ import { type Change, type Engine, type View, type Workload, times } from "./wor
 
 const NETWORK = "127.64.9"
 const FIRST = `${NETWORK}.1`
-const OPTIONS = `--seeds ${FIRST}:7000 --view-semantics sql --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
+const OPTIONS = `--seeds ${FIRST}:7000 --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
 const OUTSTANDING = 64
 /** Later replicas of a stage compare their rows after a delay, so the quiet period is this long for each node. */
 const QUIET_MS = 250

@@ -51,10 +51,9 @@ export async function runChaosCommand(args: readonly string[]): Promise<number> 
   // Finish and clean up even if the reader of the output has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
   const interrupt = interruptSignal()
-  const semantics = given.viewSemantics === undefined ? [] : ["--view-semantics", given.viewSemantics]
   const options: Options = {
     ...given,
-    nodeArguments: [...semantics, ...(given.nodeOption ?? [])],
+    nodeArguments: given.nodeOption ?? [],
     timeoutMs: given.timeout,
     isOutputRedirected: given.json === true,
     interrupt,

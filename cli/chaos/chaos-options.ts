@@ -19,7 +19,6 @@ export interface ChaosOptions extends FailurePolicy {
   readonly init?: string
   readonly nodes: number
   readonly nativePort?: number
-  readonly viewSemantics?: string
   readonly nodeOption?: readonly string[]
   readonly replay?: string
   readonly shrink?: true
@@ -89,21 +88,11 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
 
 /** Returns the command line that runs the same command on the same kind of cluster, under the schedule in `file`. */
 export function replayCommand(options: ChaosOptions, file: string, secrets: Secrets): string {
-  const {
-    init,
-    nativePort,
-    viewSemantics,
-    timeout,
-    nodeOption = [],
-    failOnFindings,
-    failOnInferences,
-    command,
-  } = options
+  const { init, nativePort, timeout, nodeOption = [], failOnFindings, failOnInferences, command } = options
   const args = [
     ["--replay", file],
     init === undefined ? [] : ["--init", init],
     nativePort === undefined ? [] : ["--native-port", String(nativePort)],
-    viewSemantics === undefined ? [] : ["--view-semantics", viewSemantics],
     timeout === undefined ? [] : ["--timeout", `${timeout}ms`],
     secrets.words(nodeOption).map((option) => `--node-option=${option}`),
     failOnFindings === true ? ["--fail-on-findings"] : [],

@@ -36,7 +36,7 @@ const VIEWS: readonly { readonly name: string; readonly text: string }[] = [
     name: "countries",
     text: `CREATE MATERIALIZED VIEW IF NOT EXISTS ${KEYSPACE}.countries AS
   SELECT country, count(*) AS cities, sum(population) AS people FROM ${KEYSPACE}.cities
-  WHERE country IS NOT NULL GROUP BY country WITH semantics = 'sql'`,
+  WHERE country IS NOT NULL GROUP BY country`,
   },
 ]
 

@@ -28,7 +28,6 @@ function startCommandText(options: StartOptions): string {
     ["--data-centers", options.dataCenters],
     ["--racks", options.racks],
     ["--dialect", options.dialect],
-    ["--view-semantics", options.viewSemantics],
     // Paths are absolute, because npm runs scripts in the project's root.
     ["--data", resolve(options.data), resolve(DEFAULT_DATA)],
     ["--init", options.init === undefined ? undefined : resolve(options.init)],

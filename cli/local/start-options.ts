@@ -1,6 +1,5 @@
 import type { DialectName } from "../../data/schema/dialect.ts"
 import type { Layout } from "../../node/members/local-layout.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 import type { Target } from "../../node/admin/admin-client.ts"
 import type { ConnectionOptions } from "../client/connection.ts"
 
@@ -20,7 +19,6 @@ export interface StartOptions extends Partial<Layout> {
   readonly nodes: number
   readonly data: string
   readonly dialect?: DialectName
-  readonly viewSemantics?: ViewSemantics
   readonly empty: boolean
   readonly json: boolean
   readonly nativePort: number

@@ -74,11 +74,10 @@ async function runCluster(options: StartOptions, stopRequest?: Promise<unknown>)
   const { layout, scripts } = prepared
   const logs = new Journal(LOG_LINES)
   const events = new Journal(EVENTS)
-  const semantics = options.viewSemantics === undefined ? [] : ["--view-semantics", options.viewSemantics]
   const cluster = await LocalCluster.create({
     ...options,
     layout,
-    nodeArguments: [...semantics, ...(await argumentsWithDialect(directory, options, print))],
+    nodeArguments: await argumentsWithDialect(directory, options, print),
     directory,
     // Print the errors of running nodes, which the user would otherwise not see. The errors of a node that fails to
     // start are printed with its last lines by reportEnd.

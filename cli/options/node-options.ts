@@ -12,7 +12,7 @@ import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { nodeCount, parseSlot } from "./node-count.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { VIEW_SEMANTICS } from "../../data/views/view-semantics.ts"
+import { ONLY_SQL_VIEWS } from "../../data/views/view-semantics.ts"
 import { addDataVolumeOption } from "./data-volume.ts"
 
 /** Adds the options in the order in which --help lists them. */
@@ -138,9 +138,12 @@ function addFeatureOptions(command: Command): void {
     .option("--no-auto-repair", "disable automatic repair")
 }
 
+/** Has no effect. It is accepted so that existing command lines and configuration files keep working. */
 export function viewSemanticsOption(): Option {
-  const description = "set the cluster's default semantics for new views; by default its last one, or cql"
-  return new Option("--view-semantics <name>", description).choices(VIEW_SEMANTICS)
+  return new Option("--view-semantics <name>", "has no effect, and accepts only sql").argParser((name) => {
+    if (name.trim().toLowerCase() !== "sql") throw new InvalidArgumentError(ONLY_SQL_VIEWS)
+    return name
+  })
 }
 
 function addRequestOptions(command: Command): void {

@@ -52,15 +52,12 @@ test("a client at QUORUM gets no error under the default profile", async () => {
   expect(runs, error).toMatchObject([{ exitCode: 0, errors: [], findings: [], problems: [] }])
 })
 
-test("--view-semantics applies to the views of --init, and is repeated in the replay command", async () => {
-  const init = `${scratch.path}/halves.cql`
-  const view =
-    "CREATE TABLE shop.n (k int PRIMARY KEY); CREATE MATERIALIZED VIEW shop.v AS SELECT k, k / 2 AS half FROM shop.n;"
-  writeFileSync(init, readFileSync(INIT[1]!, "utf8") + view)
-  const command = [NODE, LAUNCHER, "shell", "-e", "DESCRIBE shop.v; SELECT nothing"]
-  const { error, replay } = await chaos("--profile", "none", "--view-semantics", "sql", "--init", init, ...command)
-  expect(error).toContain("semantics = 'sql'")
-  expect(replay).toContain("--view-semantics sql")
+test("--view-semantics accepts only sql", async () => {
+  const { runs, error } = await chaos("--profile", "none", "--view-semantics", "sql", "--", NODE, "-e", "0")
+  expect(runs, error).toMatchObject([{ exitCode: 0, errors: [] }])
+  const refused = await belvedere("chaos", "--view-semantics", "cql", "--", NODE)
+  expect(refused.code).not.toBe(0)
+  expect(refused.error).toContain("Remove the option")
 })
 
 test("the nodes may require TLS", async () => {

@@ -27,7 +27,7 @@ async function step(name: string): Promise<string> {
   return ui.page.locator("#result-messages").innerText()
 }
 
-test("a bare query gets the semantics 'sql', and the keyspace of its tables", async () => {
+test("a bare query gets the keyspace of its tables", async () => {
   await eventually(() => ui.page.locator("#schema").textContent()).toContain("shop")
   await typeScript(ui.page, "SELECT sum(total), buyer FROM shop.orders WHERE buyer = 1 GROUP BY buyer")
   await ui.page.getByLabel("View name").fill("spent")

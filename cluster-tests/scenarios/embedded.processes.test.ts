@@ -101,8 +101,8 @@ test("invalid calls are rejected, and a stopped cluster frees its port", async (
   expect(await canBind("127.0.0.1", other.clientOptions.protocolOptions.port)).toBe(true)
 })
 
-test("viewSemantics is the default for the views of the schema", async () => {
-  await expect(startCluster({ viewSemantics: "postgres" as "sql" })).rejects.toThrow('expected "cql" or "sql"')
+test("viewSemantics accepts only sql, which changes nothing", async () => {
+  await expect(startCluster({ viewSemantics: "cql" as "sql" })).rejects.toThrow("Remove the option")
   const schema = `${SCHEMA.replace("': 3", "': 1")}; CREATE MATERIALIZED VIEW total AS SELECT sum(v) AS v FROM t`
   const other = await startCluster({ viewSemantics: "sql", schema })
   const reader = new Client(other.clientOptions)

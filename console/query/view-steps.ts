@@ -8,7 +8,6 @@ const LEAD = /^(?:\s|(?:--|\/\/).*|\/\*[^]*?\*\/|(?:preview|explain)\b)*/i
 const QUERY = /^(?:\(|(?:select|with|table|values)\b)/i
 const DEFINITION = /^create\s+(?:or\s+replace\s+)?materialized\b/i
 const STRING = /'[^']*'|\$\$[^]*?\$\$/g
-const OPTIONS = /\bwith\s+(?:clustering\s+order\b|\w+\s*=)[^]*/i
 const QUALIFIER = /\b(?:from|join)[\s(]+(?:(?:hop|tumble)[\s(]+)?(\w+|"\w+")\s*\./gi
 const VIEW_NAME = /^(?:(?:\w+|"\w+")\.)?(?:\w+|"\w+")$/
 
@@ -20,9 +19,9 @@ export function makeViewSteps(run: (step: Step) => void): HTMLElement {
     const text = statement.replace(LEAD, "")
     if (DEFINITION.test(text)) return prefix + text
     if (!QUERY.test(text)) return new Error(NOT_ONE_QUERY)
-    if (prefix === "PREVIEW ") return prefix + withSemantics(text)
+    if (prefix === "PREVIEW ") return prefix + text
     if (VIEW_NAME.test(name.value.trim()))
-      return `${prefix}CREATE MATERIALIZED VIEW ${qualified(name.value.trim(), text, keyspaces)} AS ${withSemantics(text)}`
+      return `${prefix}CREATE MATERIALIZED VIEW ${qualified(name.value.trim(), text, keyspaces)} AS ${text}`
     name.focus()
     return new Error("Nothing was run: enter a name for the view, such as totals or shop.totals.")
   }
@@ -43,12 +42,6 @@ export function makeViewSteps(run: (step: Step) => void): HTMLElement {
     arrow(),
     button("Create", "Creates the view", ""),
   )
-}
-
-function withSemantics(query: string): string {
-  const [options] = OPTIONS.exec(query.replaceAll(STRING, "''")) ?? []
-  if (options === undefined) return `${query}\nWITH semantics = 'sql'`
-  return /\bsemantics\s*=/i.test(options) ? query : `${query} AND semantics = 'sql'`
 }
 
 /** Like a preview, the view is in the keyspace that its query names. */

@@ -1,4 +1,4 @@
-// Of the views that can answer a query, the one that got `query_rewrite` first decides its types and semantics. Table ids
+// Of the views that can answer a query, the one that got `query_rewrite` first decides its types. Table ids
 // cannot tell which that is: ALTER can set the option later, and replacements, refreshes and restores give new ids.
 import { maxOf } from "../support/arrays.ts"
 import { changedDescriptors, withEditedTables } from "../schema/schema-changes.ts"

@@ -5,4 +5,4 @@ CREATE TABLE shop.payments (customer text, id timeuuid, amount int, PRIMARY KEY 
 CREATE TABLE shop.tickets (customer text PRIMARY KEY, seat int);
 
 CREATE MATERIALIZED VIEW shop.tickets_by_seat AS SELECT * FROM shop.tickets
-  WHERE seat IS NOT NULL AND customer IS NOT NULL PRIMARY KEY (seat, customer) WITH semantics = 'sql';
+  WHERE seat IS NOT NULL AND customer IS NOT NULL PRIMARY KEY (seat, customer);

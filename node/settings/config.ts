@@ -11,7 +11,6 @@ import { availableMemory } from "./memory.ts"
 import { ownVersion } from "../support/own-version.ts"
 import { OPEN, type SecuritySettings, securitySettingRows } from "./security-settings.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings, storageSettingRows } from "./storage-settings.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 
 export interface NodeConfig {
   readonly clusterName: string
@@ -120,8 +119,6 @@ export interface NodeConfig {
   readonly dialect?: DialectName
   /** Whether views may use features that Cassandra lacks (materialized_view_extensions_enabled). Defaults to true. */
   readonly hasViewExtensions?: boolean
-  /** If set, the node makes this the cluster's default for new views when it starts. */
-  readonly viewSemantics?: ViewSemantics | undefined
   /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
   readonly sizes?: InternalSizes
   readonly tuning?: Tuning
@@ -209,7 +206,6 @@ export function settingRows(config: NodeConfig): [string, string][] {
     ["auto_snapshot", String(config.autoSnapshot)],
     ["materialized_views_enabled", "true"],
     ["materialized_view_extensions_enabled", String(config.hasViewExtensions !== false)],
-    ["view_semantics", config.viewSemantics ?? "cql"],
     ["dynamic_data_masking_enabled", String(config.hasColumnMasks === true)],
     ["user_defined_functions_enabled", String(functions !== null)],
     ["user_defined_functions_fail_timeout", `${(functions ?? DEFAULT_SCRIPT_LIMITS).failTimeoutMs}ms`],

@@ -18,7 +18,6 @@ import {
   text,
 } from "./yaml-converters.ts"
 import { booleanOf, classOf, integerOf, isOn, listOf, parametersOf, textOf } from "./yaml-values.ts"
-import { VIEW_SEMANTICS } from "../../data/views/view-semantics.ts"
 
 const HOUR_MS = 3_600_000
 /** The limit of most sizes, in mebibytes. */
@@ -102,7 +101,7 @@ const REQUESTS: Readonly<Record<string, Convert>> = {
   user_defined_functions_fail_timeout: duration("--function-timeout", [1, 60_000]),
   dynamic_data_masking_enabled: flag({ yes: "--dynamic-data-masking" }),
   materialized_view_extensions_enabled: flag({ no: "--no-materialized-view-extensions" }),
-  view_semantics: choice("--view-semantics", VIEW_SEMANTICS),
+  view_semantics: text("--view-semantics"),
   read_request_timeout: duration("--read-timeout", TIMEOUT_RANGE),
   range_request_timeout: duration("--range-timeout", TIMEOUT_RANGE),
   write_request_timeout: duration("--write-timeout", TIMEOUT_RANGE),

@@ -1,6 +1,5 @@
 // Connects each virtual system table to the function that computes its rows. A table that is listed neither here nor in
 // auth-rows.ts is empty, either because Belvedere has nothing equivalent to report or because no client needs it yet.
-import { defaultSemantics } from "../../data/views/view-semantics.ts"
 import { dialectOf } from "../../data/schema/dialect.ts"
 import type { HostKey } from "../../data/ring/topology.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
@@ -194,15 +193,11 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const tableRows = TABLE_ROWS[name]
   if (tableRows !== undefined) {
     const isVirtual = schema.keyspace === "system_virtual_schema"
-    const create = (): TableDefinitions =>
-      new TableDefinitions(
-        schema,
-        () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
-        (table) => tableRows(driversTable(table, declaredClusteringOf(table)), source.snapshot().schema),
-      )
-    // The cached rows of views depend on the default semantics.
-    const tables = { cql: create(), sql: create() }
-    return { schema, read: (command, sink) => tables[defaultSemantics(source.snapshot().schema)].read(command, sink) }
+    return new TableDefinitions(
+      schema,
+      () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
+      (table) => tableRows(driversTable(table, declaredClusteringOf(table)), source.snapshot().schema),
+    )
   }
   const [gather, { views }] = [CLUSTER_ROWS[name], source]
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))

@@ -3,8 +3,6 @@
 // in a syntax error.
 import { viewOptions } from "../../cql/describe/create-text-options.ts"
 import { lookupIn } from "../../data/views/stages.ts"
-import { constructsIn } from "../../cql/expressions/computation.ts"
-import { storedExpressions } from "../../cql/views/emit/stored-expressions.ts"
 import type { TableSchema, ViewDescriptor, Schema } from "../../data/schema/schema.ts"
 import { isCassandraView } from "../../cql/views/plan/cassandra-views.ts"
 
@@ -51,16 +49,12 @@ export function exportedCondition(table: TableSchema, schema: Schema): string {
   return isOfUser ? `${whereClause} AND ${INCOMPLETE}` : INCOMPLETE
 }
 
-/** The exported statement names no semantics. It gets Cassandra's if Cassandra accepts it, and otherwise the default. */
+/** The exported statement names no semantics. It gets Cassandra's if Cassandra accepts it, and otherwise SQL's. */
 function keepsMeaning({ descriptor }: TableSchema, schema: Schema): boolean {
   const { semantics, maintenance: _, ...view } = descriptor.view as ViewDescriptor
   const filters = view.filters.filter(({ operator }) => operator !== "IS NOT NULL")
   // Cassandra ignores IS NOT NULL outside the key, which a view with `rules` applies.
   if (isCassandraView({ ...descriptor, view: { ...view, filters } }, lookupIn(schema)(view.baseTable)))
     return view.rules === undefined
-  if (semantics === schema.viewSemantics) return true
-  if (semantics !== "sql" || view.isRevised === true) return false
-  return storedExpressions(descriptor, schema).every(
-    ({ node, table }) => constructsIn(node, table).differences.size === 0,
-  )
+  return semantics === "sql"
 }

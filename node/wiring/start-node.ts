@@ -18,7 +18,6 @@ import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
-import { applyViewSemantics } from "./default-view-semantics.ts"
 import { resultWithin } from "../../runtime/clock.ts"
 import { proposeUpgrade } from "../members/upgrade-entry.ts"
 import { recordLeft } from "../members/left-nodes.ts"
@@ -99,7 +98,6 @@ export async function startNode(parts: NodeParts): Promise<void> {
   await startLogins(parts)
   // After the last node of a rolling upgrade is ready, clients expect everything to work.
   await resultWithin(ports.clock, UPGRADE_WAIT_MS, proposeUpgrade(metadata), undefined)
-  await applyViewSemantics(parts)
   await acquireLease(parts)
   await watch.checkAdmitted()
   await openBinary(parts)

@@ -25,7 +25,6 @@ import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
 import { type ViewWorkParts, wireViewWork } from "./wire-views.ts"
 import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-statements.ts"
-import { defaultSemantics } from "../../data/views/view-semantics.ts"
 import { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
 import type { ConversionParts } from "../../coordinator/conversions/conversion.ts"
@@ -81,7 +80,6 @@ export function wireRequests(
       settingRows({
         ...config,
         timeouts,
-        viewSemantics: defaultSemantics(metadata.current().schemaDescriptor),
         storage: { ...config.storage, compactionThroughputBytes: operations?.compactor.limitBytes ?? null },
       }),
     clients: () => protocol.clients(),

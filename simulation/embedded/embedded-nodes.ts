@@ -23,7 +23,6 @@ import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import { type NodeVerb, eventually, named } from "../testbeds/testbed.ts"
 import { BridgedListener } from "./bridged-listener.ts"
 import { RealTimeRunner } from "./real-time-runner.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 
 export interface Endpoint {
   readonly address: string
@@ -65,12 +64,7 @@ export class EmbeddedNodes {
   readonly #endpoints: readonly Endpoint[]
   readonly #skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
 
-  constructor(
-    endpoints: readonly Endpoint[],
-    hasActivity: boolean,
-    dialect: DialectName,
-    viewSemantics?: ViewSemantics,
-  ) {
+  constructor(endpoints: readonly Endpoint[], hasActivity: boolean, dialect: DialectName) {
     this.#endpoints = endpoints
     this.#dialect = dialect
     this.#bed = new SimulatedTestbed({
@@ -85,7 +79,6 @@ export class EmbeddedNodes {
         return {
           clusterName: "Test Cluster",
           dialect,
-          viewSemantics,
           rack: "rack1",
           address,
           broadcastAddress: address,

@@ -18,8 +18,7 @@ export type {
   WorkloadStep,
 } from "../public-types.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
-import { VIEW_SEMANTICS } from "../../data/views/view-semantics.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
+import { ONLY_SQL_VIEWS } from "../../data/views/view-semantics.ts"
 
 export { type LiveChange, type LiveUpdate, type SubscribeOptions, subscribe } from "./subscribe.ts"
 
@@ -29,8 +28,8 @@ export interface ClusterOptions {
   readonly nodes?: number
   /** The CQL dialect: "cassandra-5" (the default), "cassandra-6" or "scylla". */
   readonly dialect?: DialectName
-  /** The default semantics of new materialized views: "cql" (the default) or "sql". */
-  readonly viewSemantics?: ViewSemantics
+  /** @deprecated It has no effect, because extended views always follow SQL. */
+  readonly viewSemantics?: "sql"
   /** CQL statements, separated by semicolons, to execute once the nodes are up. */
   readonly schema?: string
   /** Enables the log that `activity()` returns. This traces every statement. Defaults to false. */
@@ -108,15 +107,14 @@ export async function startCluster({
   schema = "",
   activity = false,
   dialect,
-  viewSemantics,
+  viewSemantics = "sql",
   ...others
 }: ClusterOptions = {}): Promise<EmbeddedCluster> {
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
     throw new RangeError("nodes: expected a whole number from 1 to 50")
-  if (viewSemantics !== undefined && !VIEW_SEMANTICS.includes(viewSemantics))
-    throw new RangeError('viewSemantics: expected "cql" or "sql"')
-  const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name, viewSemantics })
+  if (viewSemantics !== "sql") throw new RangeError(`viewSemantics: ${ONLY_SQL_VIEWS}`)
+  const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name })
   try {
     const places = await call<[{ address: string; port: number }]>("begin")
     await call("execute", schema)

@@ -12,8 +12,8 @@ export class Stages implements Workload {
   readonly clients = 1
   readonly schema = [
     "CREATE TABLE ks.staged (id int PRIMARY KEY, g int)",
-    "CREATE MATERIALIZED VIEW ks.staged_groups AS SELECT g, count(*) AS n FROM ks.staged GROUP BY g WITH semantics = 'sql'",
-    "CREATE MATERIALIZED VIEW ks.staged_total AS SELECT sum(n)::int AS n FROM ks.staged_groups WITH semantics = 'sql'",
+    "CREATE MATERIALIZED VIEW ks.staged_groups AS SELECT g, count(*) AS n FROM ks.staged GROUP BY g",
+    "CREATE MATERIALIZED VIEW ks.staged_total AS SELECT sum(n)::int AS n FROM ks.staged_groups",
     "WAIT FOR VIEW ks.staged_total",
   ]
   steps = 0

@@ -59,7 +59,7 @@ const EXPLAIN: Command = {
 
 const PREVIEW: Command = {
   syntax: /^/,
-  usage: "PREVIEW <SELECT or CREATE MATERIALIZED VIEW> WITH semantics = 'sql';",
+  usage: "PREVIEW <SELECT or CREATE MATERIALIZED VIEW>;",
   help: "Runs any query that a materialized view can have, such as a join, and stores nothing.",
   run: runQuery,
 }
