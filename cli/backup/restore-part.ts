@@ -46,8 +46,6 @@ export function omittedViewsWarning({ schema }: BackupManifest, part: Part, ids:
   if (ids.length === 0) return ""
   const keyspace = resolveKeyspace(findKeyspace(withLatestVersions(schema), part.keyspace) as KeyspaceDescriptor)
   const views = ids.flatMap((id) => [...keyspace.tables.values()].filter((table) => table.id === id))
-  const statements = views
-    .flatMap((view) => tableElements(keyspace, view))
-    .map((each) => each.text(false, undefined, "sql"))
+  const statements = views.flatMap((view) => tableElements(keyspace, view)).map((each) => each.text(false))
   return `warning: these views are not restored, because their names are taken, or they read or fill other tables or read renamed fields:\n${statements.join("\n")}\n`
 }

@@ -1,10 +1,10 @@
 // The recording testdata/e9f755d5-cql-views.json.br: what release 0.8.0 stores and returns for each generated view that is
-// extended and has the semantics 'cql'. record-cql-views.ts writes it. Never regenerate it to make a test pass.
+// extended and has the semantics 'cql'. Only that release can write it.
 //
 // Each view was recorded in a cluster of its own: the sample tables got INSERTS, the named views that it needs and the
 // view `mv` were created, and then the tables got CHANGES. `installed` repeats that without compiling anything.
-import { readFileSync, writeFileSync } from "node:fs"
-import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib"
+import { readFileSync } from "node:fs"
+import { brotliDecompressSync } from "node:zlib"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -37,12 +37,6 @@ const RECORDING = new URL("testdata/e9f755d5-cql-views.json.br", import.meta.url
 
 export function readCqlViews(): CqlViews {
   return JSON.parse(brotliDecompressSync(readFileSync(RECORDING)).toString()) as CqlViews
-}
-
-/** Brotli, because the descriptors of named views repeat at distances beyond gzip's window. */
-export function writeCqlViews(recording: CqlViews): void {
-  const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS }
-  writeFileSync(RECORDING, brotliCompressSync(JSON.stringify(recording), { params }))
 }
 
 /** The whole schema that release 0.8.0 stored once it had created the view. */

@@ -2,13 +2,13 @@
 // SELECT with QUALIFY. Without GROUP BY or PARTITION BY, the constant partition key is left out, as it was by the user.
 import { unwrappedName } from "../../data/schema/logical-columns.ts"
 import { joinCql } from "../../data/views/join-sides.ts"
-import type { TableSchema, ViewDescriptor, ViewSemantics, ColumnSchema } from "../../data/schema/schema.ts"
+import type { TableSchema, ViewDescriptor, ColumnSchema } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
-import type { TableLookup } from "../../data/views/stages.ts"
+import { type TableLookup, rootTables } from "../../data/views/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { hiddenPartIds } from "../../data/views/view-parts.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
-import { parseStatement } from "../language/parse.ts"
+import { parseStatement, parseStored } from "../language/parse.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { allOf } from "../language/conditions.ts"
 import { isRankingCall } from "../language/parse-windows.ts"
@@ -21,31 +21,31 @@ import type { Project } from "../views/plan/project.ts"
 import { Union } from "../views/plan/union.ts"
 import { Window } from "../views/plan/window.ts"
 import { columnListText, fromText, selectText, selectorText } from "../views/stored/from-text.ts"
-import { optionsText } from "./create-text-options.ts"
+import { optionsText, viewOptions } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
-import { semanticsOf } from "../../data/views/view-semantics.ts"
+import { RequestError, orRefusal } from "../errors.ts"
+import { meetsCassandraRules } from "../views/plan/cassandra-views.ts"
 import { isWrapperType } from "../functions/key-functions.ts"
 import type { ViewIndex } from "../../data/schema/view-descriptor.ts"
 
 /** A select list, and the clauses that follow WHERE. */
 type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
 
-export function createViewText(
-  view: TableSchema,
-  byId: TableLookup,
-  withInternals: boolean,
-  byDefault: ViewSemantics = "cql",
-): string {
+export function createViewText(view: TableSchema, byId: TableLookup, withInternals: boolean): string {
   const shown = shownTable(view)
-  const lines = viewQueryText(view, byId, INDENT)
-  const semantics = semanticsOf(view.view)
-  // The import command relies on this option being the last.
-  const last = semantics === "cql" && byDefault === "cql" ? "" : `\n${INDENT}AND semantics = '${semantics}'`
-  const options = optionsText({ ...shown, clustering: writtenClustering(shown) }, false, withInternals).replace(
-    /;$/,
-    `${last};`,
-  )
-  return `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${lines}\n${options}`
+  const head = `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${viewQueryText(view, byId, INDENT)}`
+  const options = optionsText({ ...shown, clustering: writtenClustering(shown) }, false, withInternals)
+  const last = needsSemanticsOption(view, head, byId) ? `\n${INDENT}AND semantics = 'sql'` : ""
+  return `${head}\n${options.replace(/;$/, `${last};`)}`
+}
+
+/** Whether the view is extended, although the statement `head` with its other options would be a Cassandra-style view. */
+function needsSemanticsOption(view: TableSchema, head: string, byId: TableLookup): boolean {
+  if (view.semantics !== "sql" || viewOptions(view).length > 0) return false
+  const statement = orRefusal(() => parseStored(head) as CreateViewStatement)
+  if (statement instanceof RequestError) return false
+  const base = rootTables(view.descriptor, byId).find(({ name }) => name === statement.baseTable.name)
+  return base !== undefined && meetsCassandraRules(statement, base)
 }
 
 export function createViewIndexText(view: TableSchema, { name, columns, isUnique }: ViewIndex): string {

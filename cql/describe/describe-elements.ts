@@ -19,7 +19,6 @@ import { createTableText } from "./create-text-tables.ts"
 import { createViewIndexText, createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
 import { hasParts, hiddenPartIds } from "../../data/views/view-parts.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 import { rewriteOrderOf } from "../../data/views/rewrite-order.ts"
 import { isFillingView } from "../../data/views/fills.ts"
 import { isSimpleView } from "../../data/views/simple-views.ts"
@@ -33,8 +32,7 @@ export interface SchemaElement {
   readonly name: string
   /** The view itself, or the table or view of an index. */
   readonly table?: TableDescriptor
-  /** `semantics` is the cluster's default for new views. */
-  text(withInternals: boolean, dialect?: Dialect, semantics?: ViewSemantics): string
+  text(withInternals: boolean, dialect?: Dialect): string
 }
 
 /** Sorts by name, ignoring case, as Cassandra's DESCRIBE does. */
@@ -94,8 +92,7 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
     type: "materialized_view",
     table: table.descriptor,
     name: quoteIdentifier(table.name),
-    text: (withInternals, _dialect, semantics) =>
-      createViewText(table, lookupInKeyspace(keyspace), withInternals, semantics),
+    text: (withInternals) => createViewText(table, lookupInKeyspace(keyspace), withInternals),
   }
 }
 

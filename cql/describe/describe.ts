@@ -29,7 +29,6 @@ import {
   typeElement,
 } from "./describe-elements.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { defaultSemantics } from "../../data/views/view-semantics.ts"
 
 const TEXT = nativeType("text")
 const LIST_COLUMNS = ["keyspace_name", "type", "name"].map((name) => column(name, TEXT))
@@ -91,7 +90,7 @@ function describe(
   context: DescribeContext,
   dialect: Dialect,
 ): Rows {
-  const textOf = (element: SchemaElement): string => element.text(withInternals, dialect, defaultSemantics(schema))
+  const textOf = (element: SchemaElement): string => element.text(withInternals, dialect)
   switch (target.kind) {
     case "cluster":
       return cluster(context)

@@ -1,11 +1,10 @@
 // The file schema.cql of a snapshot: the statements that recreate a table in an empty keyspace.
 import type { CqlType } from "../../data/types/cql-type.ts"
 import type { KeyspaceSchema, TableSchema, TypeDescriptor } from "../../data/schema/schema.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 import { indexElements, tableElement, typeElement } from "./describe-elements.ts"
 import { resolveTable } from "../../data/schema/resolve-schema.ts"
 
-export function snapshotScript(keyspace: KeyspaceSchema, table: TableSchema, semantics: ViewSemantics): string {
+export function snapshotScript(keyspace: KeyspaceSchema, table: TableSchema): string {
   const { columns, droppedColumns } = table.descriptor
   const types = [...columns, ...droppedColumns].flatMap(({ type }) => userTypesIn(keyspace, type))
   const distinct = [...new Map(types.map((type) => [type.name, type])).values()]
@@ -14,7 +13,7 @@ export function snapshotScript(keyspace: KeyspaceSchema, table: TableSchema, sem
     tableElement(keyspace, withoutUnrelatedDrops(table)),
     ...indexElements(table),
   ]
-    .map((element) => element.text(true, undefined, semantics).replace(SHARED_NAME, "$&IF NOT EXISTS "))
+    .map((element) => element.text(true).replace(SHARED_NAME, "$&IF NOT EXISTS "))
     .join("\n")
 }
 

@@ -19,6 +19,7 @@ import { keyAdvice } from "./serving-key.ts"
 
 /** Bounds the schema changes that one EXPLAIN tries. */
 const MAX_INDEXES = 10
+const FOLLOWS_SQL = "The view follows SQL, so its types, aggregates and comparisons may differ from the table's"
 const INDEX_TARGETS = { contains: "VALUES", containsKey: "KEYS", element: "ENTRIES" } as const
 
 export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
@@ -71,13 +72,14 @@ function newView(filtered: FilteredQuery): ExplainRow[] | string {
   if (definition.table.view !== null && context.functions.hasViewExtensions !== true)
     return "a view on a view needs materialized_view_extensions_enabled"
   let reason = ""
-  for (const { name, text } of viewCandidates(filtered)) {
+  for (const { name, text, changesRules } of viewCandidates(filtered)) {
     const view = trySchema(filtered, [text], name)
     if (!(view instanceof RequestError))
       return [
         explainRow("suggestion", view, text),
         explainRow("advice", view, "Create the view, and select from it without ALLOW FILTERING"),
         ...differences(filtered, view),
+        ...(changesRules ? [explainRow("warning", view, FOLLOWS_SQL)] : []),
       ]
     // The corrected statement that an error may end with has another key, so it would not serve the query.
     reason ||= problemOf(view)

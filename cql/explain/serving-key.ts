@@ -44,8 +44,7 @@ export function scanWarning(query: SelectStatement, view: TableSchema, catalog: 
 
 /** The warning for a query that is a `SelectDefinition.limitedSort`, or null if no key has its order. */
 export function sortWarning(query: SelectStatement, view: TableSchema, catalog: Catalog): string | null {
-  const own = shownKeyOf(view)
-  const wanted = wantedKey(query, view, [...own.partitionKey, ...own.clustering])
+  const wanted = wantedKey(query, view)
   const order = orderOf(query)
   const isInOrder = order.length > 0 && order.every(({ column }, at) => wanted.clustering[at] === column)
   const key = isInOrder && !belongsToTotalsView(view) ? acceptedKey(query, view, wanted, catalog) : null
@@ -61,7 +60,7 @@ export function keyAdvice(query: SelectStatement, { id }: TableSchema, catalog: 
   if (belongsToTotalsView(view)) return "A view with totals has no key that would make the read cheaper"
   const own = shownKeyOf(view)
   const ownNames = [...own.partitionKey, ...own.clustering]
-  const { partitionKey, clustering } = wantedKey(query, view, ownNames)
+  const { partitionKey, clustering } = wantedKey(query, view)
   if (partitionKey.length === 0) return "No key serves it, because it restricts no selected column by = or IN"
   const wanted = [...partitionKey, ...clustering]
   const isOwn =
@@ -127,16 +126,15 @@ function orderOf({ orderBy, sortBy }: SelectStatement): readonly ClusteringOrder
 }
 
 /** Returns the start of a key: the columns that are compared by = or IN, and then a range or else the order. */
-function wantedKey(query: SelectStatement, view: TableSchema, ownKey: readonly string[]): PrimaryKeyDefinition {
+function wantedKey(query: SelectStatement, view: TableSchema): PrimaryKeyDefinition {
   const selected = userColumns(view).map(({ name }) => name)
   const namesIn = (parts: readonly object[]): string[] =>
     parts.flatMap((each) => selected.find((name) => "column" in each && each.column === name) ?? [])
-  const nulls = selected.filter((name) => view.semantics === "sql" && query.where.some((each) => testsNull(each, name)))
+  const nulls = selected.filter((name) => query.where.some((each) => testsNull(each, name)))
   const equal = [...namesIn(query.where.filter(isEquality)), ...nulls]
   const listed = namesIn(query.where.filter(({ kind }) => kind === "in"))
   const ranges = namesIn(query.where.filter((each) => each.kind === "comparison" && /[<>]/.test(each.operator)))
-  // Under 'cql', a new key column would drop the rows in which it is null.
-  const ordered = namesIn(orderOf(query)).filter((name) => view.semantics === "sql" || ownKey.includes(name))
+  const ordered = namesIn(orderOf(query))
   const partitionKey = [...new Set(equal.length > 0 ? equal : listed.slice(0, 1))]
   const others = new Set([...listed, ...ranges.slice(0, 1), ...ordered])
   return { partitionKey, clustering: [...others].filter((name) => !partitionKey.includes(name)) }
@@ -145,7 +143,7 @@ function wantedKey(query: SelectStatement, view: TableSchema, ownKey: readonly s
 function rekeyed(view: TableSchema, primaryKey: PrimaryKeyDefinition, schema: Schema): CreateViewStatement {
   const name = takeName("rekeyed", "view", new Set(schema.keyspaces.get(view.keyspace)?.tables.keys()))
   const query = viewQueryText(view, lookupIn(schema))
-  const text = `CREATE MATERIALIZED VIEW ${name}${columnListText(view.view)} AS ${query} WITH semantics = '${view.semantics}'`
+  const text = `CREATE MATERIALIZED VIEW ${name}${columnListText(view.view)} AS ${query} WITH semantics = 'sql'`
   return { ...(parseStatement(text, () => true) as CreateViewStatement), primaryKey, qualifiedKeys: [] }
 }
 

@@ -14,8 +14,10 @@ import { differsOnViews } from "../rewrite/rewrite-safety.ts"
 
 export interface ViewCandidate {
   readonly name: string
-  /** The CREATE MATERIALIZED VIEW statement. Under 'cql' it needs no extension unless its key does. */
+  /** The CREATE MATERIALIZED VIEW statement. It needs no extension unless it has an option, or its source or key does. */
   readonly text: string
+  /** Set if the view follows SQL, and the query may therefore have another result on it. */
+  readonly changesRules: boolean
 }
 
 /** Leaves room for a suffix within the 48 characters that every version of Cassandra accepts. */
@@ -89,11 +91,14 @@ export function viewCandidates(filtered: FilteredQuery): ViewCandidate[] {
       const order = orderText(clustering, query.orderBy)
       const text = createText(table, name, partitionKey, clustering) + order
       const sql = `${text} ${order === "" ? "WITH" : "AND"} semantics = 'sql'`
-      return (allowsSql(filtered, [...key]) ? [sql, text] : [text]).map((each) => ({ name, text: each }))
+      const isExtended = table.view !== null || [...key].filter(({ kind }) => kind === "regular").length > 1
+      const isAlike = allowsSql(filtered, [...key])
+      const texts = isAlike && !isExtended ? [sql, text] : [text]
+      return texts.map((each) => ({ name, text: each, changesRules: isExtended && !isAlike }))
     })
 }
 
-/** Whether the query keeps its result on a view under 'sql', which computes, equates and sorts some values differently. */
+/** Whether the query keeps its result on an extended view, which computes, equates and sorts some values differently. */
 function allowsSql({ query, context, definition: { table } }: FilteredQuery, key: readonly ColumnSchema[]): boolean {
   if (context.functions.hasViewExtensions !== true) return false
   const isPlain =

@@ -55,8 +55,6 @@ import { copyOf } from "../../data/support/bytes.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
-/** Matches a timestamp literal with a named time zone, whose rules can change. */
-const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
 
 /**
  * Converts an expression over the columns of `table` to its stored form, in which the source columns are named s0, s1
@@ -103,7 +101,7 @@ export function expressionOf(
 export function checkedType(node: Selectable, table: TableSchema, userFunctions: readonly string[]): CqlType {
   const got = `(got ${expressionCql(node)})`
   for (const each of nodesIn(node)) {
-    const rejection = rejectionOf(each, got, userFunctions, table.semantics)
+    const rejection = rejectionOf(each, got, userFunctions)
     if (rejection !== null) throw new InvalidRequestError(rejection, each)
   }
   const { compiler, expression } = compileExpression(node, table)
@@ -182,19 +180,11 @@ export function revisionOf(node: Selectable, table: TableSchema): Revision {
 }
 
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
-export function rejectionOf(
-  node: Selectable,
-  got: string,
-  userFunctions: readonly string[],
-  semantics: ViewSemantics,
-): string | null {
+export function rejectionOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return allowsParameters() ? null : NO_MARKERS
   if (node.kind === "cellAttribute") {
     return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and request it when the view is read`
-  }
-  if (semantics === "cql" && node.kind === "constant" && NAMED_ZONE.test(node.text)) {
-    return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100, or use semantics = 'sql'`
   }
   if (node.kind !== "function" || isSqlCall(node)) return null
   if (isNonDeterministic(node.name))

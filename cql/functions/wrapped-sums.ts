@@ -1,10 +1,10 @@
-// Under 'cql' a sum of integers wraps around, as in Cassandra. Its state is exact, so computing the result shows that.
+// On a table, a sum of integers wraps around, as in Cassandra. Its state is exact, so computing the result shows that.
 import type { TableSchema } from "../../data/schema/schema.ts"
 import type { ScalarFunction } from "./function.ts"
 import { shownFullName } from "../../data/schema/logical-schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 
-export const WRAPPED_SUM = "has a sum that has wrapped around: use semantics = 'sql', or cast its argument to varint"
+const WRAPPED_SUM = "has a sum that has wrapped around: cast its argument to varint"
 const NARROWED_SUM =
   "answers with a sum that has wrapped around in the type of its table's column: name the view for the exact sum"
 
@@ -33,13 +33,8 @@ export function notingWraps(narrow: ScalarFunction, widen: ScalarFunction): Scal
   }
 }
 
-/** Adds the warning to those of a read, if the sum is one of a view's own or the view stands in for its table. */
-export function withWrapWarning(warnings: readonly string[], table: TableSchema, isLookup: boolean): readonly string[] {
-  if (!isLookup && (table.view?.groups ?? table.view?.ranking) === undefined) return warnings
-  const text = `Materialized view ${shownFullName(table)} ${isLookup && table.semantics === "sql" ? NARROWED_SUM : WRAPPED_SUM}`
+/** Adds the warning to those of a read in which the view stands in for its table. */
+export function withWrapWarning(warnings: readonly string[], view: TableSchema): readonly string[] {
+  const text = `Materialized view ${shownFullName(view)} ${view.semantics === "sql" ? NARROWED_SUM : WRAPPED_SUM}`
   return warnings.includes(text) ? warnings : [...warnings, text]
-}
-
-export function hasWrapWarning(warnings: readonly string[]): boolean {
-  return warnings.some((text) => text.endsWith(WRAPPED_SUM))
 }

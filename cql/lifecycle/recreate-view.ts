@@ -19,6 +19,7 @@ import { withSameBindings } from "./same-bindings.ts"
 
 /** DESCRIBE omits an option at its default, although the option has made the view an extended one. */
 const IMMEDIATE: Property = { name: "refresh", value: { kind: "text", text: "immediate" } }
+const SQL: Property = { name: "semantics", value: { kind: "text", text: "sql" } }
 /** No view is older than 2026, the year of the first release. */
 const FIRST_RELEASE_MS = 1_767_225_600_000
 
@@ -32,13 +33,13 @@ export function withRecreated(
   const schema = resolvedFor(descriptor, keyspace.name, context)
   const [table, byId] = [resolveTable(view), lookupOf(keyspace)]
   const query = viewQueryText(table, byId, INDENT)
-  const text = createViewText(table, byId, false, "sql").replace(query, () =>
+  const text = createViewText(table, byId, false).replace(query, () =>
     withSameBindings(table, query, context.schema, schema),
   )
   const described = parseStored(text) as CreateViewStatement
   const options = described.properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
   const properties = [
-    ...described.properties.filter(({ name }) => name === "semantics"),
+    ...(table.semantics === "sql" ? [SQL] : []),
     ...(options.length === 0 && view.view?.maintenance !== undefined ? [IMMEDIATE] : options),
   ]
   const compile = (clusteringOrder: CreateViewStatement["clusteringOrder"], atMicros: number): SchemaDescriptor => {

@@ -10,7 +10,6 @@ import type {
 } from "../../data/schema/schema.ts"
 import { upstreamOf } from "../../data/views/stages.ts"
 import { hasHiddenTables, isRefreshed, isSynchronous, maintenanceOf } from "../../data/views/view-maintenance.ts"
-import { semanticsOf } from "../../data/views/view-semantics.ts"
 import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace } from "../catalog/edit.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -184,7 +183,8 @@ function isUnfilled(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolea
 function lostOptions({ properties }: CreateViewStatement, old: TableDescriptor, created: TableDescriptor): string[] {
   const optionsOf = (table: TableDescriptor): string[] => [
     ...maintenanceTexts(table).filter((text) => !text.startsWith("build") && text !== "aggregation = 'entries'"),
-    `semantics = '${semanticsOf(table.view)}'`,
+    // The option is lost only if the new version is a Cassandra-style view.
+    ...(table.view?.semantics === "sql" ? ["semantics = 'sql'"] : []),
   ]
   const lost = optionsOf(old).filter(
     (text) => !optionsOf(created).includes(text) && !properties.some(({ name }) => text.startsWith(`${name} =`)),

@@ -12,7 +12,7 @@ import { Scan } from "../views/plan/scan.ts"
 import { DefinitionResolver } from "../views/resolve/resolve.ts"
 
 /** The parts of a resolved query that only record how it was written. */
-const SPELLINGS: ReadonlySet<string> = new Set(["spelling", "spellings", "isNamed", "cqlStar"])
+const SPELLINGS: ReadonlySet<string> = new Set(["spelling", "spellings", "isNamed"])
 
 /** Returns a query that means in `after` what `query` means in `before`, or fails there. Throws InvalidRequestError. */
 export function withSameBindings(view: TableSchema, query: string, before: Schema, after: Schema): string {
@@ -37,7 +37,7 @@ export function withSameBindings(view: TableSchema, query: string, before: Schem
 function bindingsOf(view: TableSchema, query: string, schema: Schema, named: Schema): string | null {
   try {
     const statement = parsed(query)
-    const resolver = new DefinitionResolver(statement, view.semantics, {
+    const resolver = new DefinitionResolver(statement, {
       expansions: new Expansions(),
       named: (name) => new Scan(shownTable(schema.table(view.keyspace, name) as TableSchema)),
       viewOf: ({ table }) => table.view && { ...table.view, listed: namesOf(named.table(view.keyspace, table.name)) },

@@ -6,9 +6,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { RequestError, orRefusal } from "../errors.ts"
 import type { PreviewStatement } from "../language/ast.ts"
 import type { TableName } from "../language/ast-dml.ts"
-import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseSqlSelect } from "../language/parse-sql-select.ts"
-import { parseStored } from "../language/parse.ts"
 import { tablesIn } from "../language/query-tree.ts"
 import { tablesOfSql } from "../language/sql-fallback.ts"
 import type { Prepared, PreviewPlan } from "../plan.ts"
@@ -36,12 +34,7 @@ export function compileComputed(
   const match = matched && ((matched.plan.kind === "explain" ? matched.plan.explained : matched.plan) as SelectPlan)
   // A view that has the option without `rewriteOrder` always decides what the query means.
   const isReleased = match !== null && rewriteOrderOf(match.table) === 0
-  const deciding = isReleased ? [...named, match.table] : named
-  const semantics = deciding.some((table) => table.semantics === "sql") ? "sql" : "cql"
-  const { properties } = parseStored(
-    `CREATE MATERIALIZED VIEW v AS SELECT * FROM t WITH semantics = '${semantics}'`,
-  ) as CreateViewStatement
-  const definition = { ...parsed.definition, view: { keyspace, name: "query" }, properties }
+  const definition = { ...parsed.definition, view: { keyspace, name: "query" } }
   const inCql = parseCqlQuery(text, context)
   const resultNames = inCql === null ? [] : selectorNames(inCql, context)
   const compile = (): Prepared =>
@@ -49,7 +42,7 @@ export function compileComputed(
   if (matched === null || match === null) return compile()
   const computed = orRefusal(compile)
   if (computed instanceof RequestError) return matched
-  const isAlike = match.table.semantics === semantics && typesOf(matched) === typesOf(computed)
+  const isAlike = match.table.semantics === "sql" && typesOf(matched) === typesOf(computed)
   if (!isAlike) return isReleased ? matched : computed
   if (parsed.isExplained) return matched
   const { bindVariables, resultMetadata, partitionKeyIndexes } = isReleased ? matched : computed

@@ -10,9 +10,7 @@ import { conditionOf } from "../language/conditions.ts"
 import type { StandIn } from "../plan.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { columnsIn, nodesIn } from "../terms/expression-tree.ts"
-import { constructWarnings } from "../views/emit/differences.ts"
 import { type StoredExpression, storedExpressions } from "../views/emit/stored-expressions.ts"
-import { KEEP_NULLS } from "../views/place/warning-texts.ts"
 import { type Select, isReference } from "../views/query/query.ts"
 import { identityOfSet } from "./identity.ts"
 import { mayBeNull, mayLoseNulls } from "./lost-nulls.ts"
@@ -59,7 +57,7 @@ export function cqlEffects({ query, view, ofView, remainder }: Match, context: C
 function nullRowsWarning({ keyspace, name }: TableSchema): string {
   return (
     `Materialized view ${keyspace}.${name} has the semantics 'cql', so the result can lack rows with a null in a term ` +
-    `that the query groups, ranks or joins by. ${KEEP_NULLS}, or write IS NOT NULL in the view and the query to confirm`
+    `that the query groups, ranks or joins by. Create it again to include them, or write IS NOT NULL in the view and the query to confirm`
   )
 }
 
@@ -98,4 +96,9 @@ function expressionsBehind({ descriptor }: TableSchema, schema: Schema): StoredE
     .filter(({ view }) => view !== null && view.semantics !== "sql")
     .flatMap((each) => [each, ...hiddenPartIds(each.view).map(byId)])
     .flatMap((part) => storedExpressions(part, schema))
+}
+
+function constructWarnings(view: string, constructs: readonly string[]): string[] {
+  if (constructs.length === 0) return []
+  return [`Materialized view '${view}' follows CQL, whose results can differ from SQL's for ${constructs.join(", ")}`]
 }

@@ -58,7 +58,7 @@ export const rewritingViews: (schema: Schema) => readonly TableSchema[] = memoiz
 export function resolvedQuery(statement: CreateViewStatement, view: TableSchema, schema: Schema): Select {
   const tableOf = (name: string): TableSchema =>
     shownTable(findTable({ keyspace: null, name }, { schema, keyspace: view.keyspace }))
-  const resolver = new DefinitionResolver(statement, view.semantics, {
+  const resolver = new DefinitionResolver(statement, {
     expansions: new Expansions(),
     named: (name) => new Scan(tableOf(name)),
     viewOf: ({ table }) => table.view,
@@ -104,7 +104,7 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
     withEqualForms: new Set(shownTable(view).columns.flatMap((each) => (hasEqualForms(each) ? each.name : []))),
     keyTerms: view.semantics === "sql" ? [] : [...written, ...rankedTermsOf(select)],
     nonNullTerms:
-      view.semantics === "cql" && isDirect(statement.query, "cql") ? [...written, ...nonNullTermsOf(select)] : null,
+      view.semantics === "cql" && isDirect(statement.query) ? [...written, ...nonNullTermsOf(select)] : null,
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }

@@ -7,10 +7,7 @@ import { isUnselected } from "../roles/definer-reads.ts"
 import type { CompiledPreview } from "./compile-preview.ts"
 import { type Access, type InputRead, isKeyed } from "./input-reads.ts"
 
-export function explainReads(
-  { reads, select }: CompiledPreview,
-  warningOf: (read: ReadPlan) => string | null,
-): ExplainRow[] {
+export function explainReads({ reads }: CompiledPreview, warningOf: (read: ReadPlan) => string | null): ExplainRow[] {
   const rows = reads.map(({ input, accesses }) => {
     const access = accesses[0] as Access
     const parts = [
@@ -31,11 +28,7 @@ export function explainReads(
     const warning = warningOf((accesses[0] as Access).plan)
     return warning === null ? [] : explainRow("advice", input.source, warning)
   })
-  return [
-    ...rows,
-    ...warnings,
-    explainRow("step", null, `Computes the query on the coordinator, with the semantics '${select.table.semantics}'`),
-  ]
+  return [...rows, ...warnings, explainRow("step", null, "Computes the query on the coordinator")]
 }
 
 /** Says how the query can need less memory and time. */

@@ -189,7 +189,7 @@ function guardOf(input: Input, uses: readonly Use[], { schema }: CompileContext)
   const { source, table } = input
   const parts =
     source.view === null ? [] : [source, ...viewParts(source.view).map((part) => schema.tableById(part.table))]
-  if (!areBothSql(input) || !parts.some((part) => part?.view?.canFail === true)) return []
+  if (!hasSqlSource(input) || !parts.some((part) => part?.view?.canFail === true)) return []
   const isSafe = (node: Selectable): boolean =>
     unlessRefused(() => filterOf(node, table) !== null && !canFail(node, table)) === true
   const conditions = uses.filter((use) => use.input === input).map((use) => use.conditions.filter(isSafe))
@@ -199,7 +199,7 @@ function guardOf(input: Input, uses: readonly Use[], { schema }: CompileContext)
 
 /** Returns null if the source might order its values or nulls otherwise than the query. */
 function orderOf(input: Input, sortBy: WantedLimit["orderBy"]): Partial<SelectStatement> | null {
-  if (sortBy.length > 0 && areBothSql(input)) return { sortBy }
+  if (sortBy.length > 0 && hasSqlSource(input)) return { sortBy }
   const orderBy = sortBy.map(({ expression, descending }) => ({
     column: (expression as ColumnNode).name,
     descending,
@@ -219,7 +219,7 @@ function boundsOf(condition: Selectable, input: Input): Bound[] {
     if (type === undefined || !comparesAlike(type, operator, input)) return []
     const isSingle = operands.length === 1 && isArray !== true
     // Equal values with other bytes are other partitions of a table, and would read the same slice twice.
-    if (!hasOneForm(type) && !(isSingle && (clustering.includes(column) || areBothSql(input)))) return []
+    if (!hasOneForm(type) && !(isSingle && (clustering.includes(column) || hasSqlSource(input)))) return []
     const values = unlessRefused(() => compileOperands(comparison, type, table))
     const stored = (): Computation => computationOf(sqlNode(operator, [columnNode(column), ...operands]), table)
     return values === null
@@ -250,12 +250,12 @@ function filterOf(condition: Selectable, table: TableSchema): Filter | null {
   return (valueOf) => evaluate(columns.map(valueOf))
 }
 
-function areBothSql({ source, table }: Input): boolean {
-  return source.semantics === "sql" && table.semantics === "sql"
+function hasSqlSource({ source }: Input): boolean {
+  return source.semantics === "sql"
 }
 
 function comparesAlike(type: CqlType, operator: ComparisonOperator, input: Input): boolean {
-  if (areBothSql(input)) return true
+  if (hasSqlSource(input)) return true
   if (holdsFloats(type) || jsonFormOf(type) !== undefined) return false
   return [input.source, input.table].every(({ semantics }) => !needsSqlOrder(operator, type, { semantics }))
 }

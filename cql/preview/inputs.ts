@@ -15,7 +15,7 @@ import type { QueryView } from "./query-view.ts"
 
 export interface Input {
   readonly source: TableSchema
-  /** It has the query's semantics. */
+  /** Its expressions follow SQL. */
   readonly table: TableSchema
   /** The primary key, the values of `regulars`, and the cells of `withCells`. */
   readonly selectors: readonly Selector[]
@@ -34,7 +34,7 @@ export interface Input {
 }
 
 /** `keyNames` are those of a written PRIMARY KEY. Throws InvalidRequestError. */
-export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames: readonly string[]): Input[] {
+export function inputsOf({ schema, read, query }: QueryView, keyNames: readonly string[]): Input[] {
   const nodes = nodesIn(query as unknown as Selectable)
   const named = new Set([...keyNames, ...namesIn(nodes)])
   const timed = namesIn(nodes.filter(({ kind }) => kind === "cellAttribute").flatMap(nodesIn))
@@ -71,7 +71,7 @@ export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames
       shown.view?.wrappedColumns?.find((each) => each.key === name)?.column ?? name
     const [partitionKey, clustering] = [shown.partitionKey.map(valueName), shown.clustering.map(valueName)]
     const layout = { selectors, keyLength: key.length, regulars, withCells, hasRowIds, repeatsKeys }
-    return { source, table: underSemantics(table, semantics), ...layout, partitionKey, clustering }
+    return { source, table: underSemantics(table, "sql"), ...layout, partitionKey, clustering }
   })
 }
 

@@ -9,7 +9,6 @@ import type {
   TableSchema,
 } from "../../data/schema/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
-import { defaultSemantics, withDefaultSemantics } from "../../data/views/view-semantics.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
 import { isSortedCall } from "../expressions/sorted-calls.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -44,7 +43,7 @@ export function privateSchema(
       return table.keyspace === name ? descriptor : { ...descriptor, keyspace: name, name: privateName(table, name) }
     })
   const keyspace = { ...own, tables, types: [...own.types.values()] }
-  return resolved(withDefaultSemantics({ keyspaces: [keyspace], nextTableId: FIRST_ID }, defaultSemantics(real)), real)
+  return resolved({ keyspaces: [keyspace], nextTableId: FIRST_ID }, real)
 }
 
 export function privateName({ keyspace, name }: TableSchema, own: string): string {

@@ -1,6 +1,6 @@
 // Turns the bind markers of a resolved query, and its uses of the clock, into parameters (terms/parameters.ts). The time
 // is the parameter after the last marker.
-import type { TableSchema, ViewSemantics } from "../../data/schema/schema.ts"
+import type { TableSchema } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import type { CqlType } from "../../data/types/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -26,7 +26,7 @@ import { type Query, isReference } from "../views/query/query.ts"
 const native = (name: string): TypeNode => ({ kind: "native", name })
 
 /** Returns the query itself if it has no parameters. */
-export function parameterized(query: Query, markerCount: number, semantics: ViewSemantics): Query {
+export function parameterized(query: Query, markerCount: number): Query {
   const now = castOf(
     { kind: "typeHint", type: native("timestamp"), operand: parameterNode(markerCount) },
     "timestamptz",
@@ -35,7 +35,7 @@ export function parameterized(query: Query, markerCount: number, semantics: View
     const node = part as Selectable
     if (node.kind === "marker") return parameterNode(node.index)
     if (node.kind === "cast" && withoutParentheses(node.operand).kind === "marker") {
-      const type = boundType(castTarget(node.type, { semantics }))
+      const type = boundType(castTarget(node.type, { semantics: "sql" }))
       const operand = { kind: "typeHint", type, operand: withoutParentheses(node.operand) }
       return withSpanOf(node, { ...node, operand })
     }

@@ -1,5 +1,5 @@
 // Compiles a query as a view in a private schema, and a SELECT that reads its result.
-import type { Schema, TableSchema, ViewSemantics } from "../../data/schema/schema.ts"
+import type { Schema, TableSchema } from "../../data/schema/schema.ts"
 import { isImmediate } from "../../data/views/view-maintenance.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { PreviewStatement } from "../language/ast.ts"
@@ -25,7 +25,6 @@ const NO_UUID = "00000000-0000-0000-0000-000000000000"
 
 export interface QueryView {
   readonly schema: Schema
-  readonly semantics: ViewSemantics
   /** The resolved query, with parameters. */
   readonly query: Query
   /** The sources that are read with a SELECT. */
@@ -57,21 +56,21 @@ export function compileQueryView(
     sources,
     read.filter(({ view }) => view === null),
   )
-  let found = null as (Pick<QueryView, "query" | "semantics" | "isAsCreated"> & { outer: Outer }) | null
+  let found = null as (Pick<QueryView, "query" | "isAsCreated"> & { outer: Outer }) | null
   const rules: PreviewRules = {
     read: new Set(read.map(({ id }) => id)),
     secretKeys: new Set(read.flatMap((each) => (isSelect && hasSecretKey(each) ? each.id : []))),
     isSelect,
     compileTimes: context.variables.compileTimes,
-    rewrite: (written, names, semantics) => {
-      const query = parameterized(written, markers.length, semantics)
+    rewrite: (written, names) => {
+      const query = parameterized(written, markers.length)
       const { rows, ...limit } = isSelect ? withoutLimit(query) : { rows: query }
       const compiled = asCreated ? written : inDistinctOrder(rows)
       const selectors = columnsOf(rows).map(({ name }, at) =>
         selectorOf(columnNode(name), resultNames[at] ?? (names[at] as string)),
       )
       const outer = { ...limit, ...((isSelect || selectors.some(({ alias }) => alias !== null)) && { selectors }) }
-      found = { query, semantics, outer, isAsCreated: compiled === written && plain.length === 0 }
+      found = { query, outer, isAsCreated: compiled === written && plain.length === 0 }
       return compiled
     },
   }
@@ -111,7 +110,7 @@ function withoutLimit(query: Query): Outer & { readonly rows: Query } {
 
 /** In a view, the ORDER BY of DISTINCT ON only chooses rows. A query also returns them in that order. */
 function inDistinctOrder(query: Query): Query {
-  if ("branches" in query || query.cqlStar !== undefined) return query
+  if ("branches" in query) return query
   const { distinctOn, orderBy, limit } = query.ranking
   if (distinctOn === undefined || orderBy === undefined || limit !== undefined) return query
   const terms = orderBy.map(({ expression }, at) => ({ name: `distinct$${at}`, node: expression }))

@@ -148,11 +148,10 @@ export class WantedRows {
     if (limit?.withTies === true || isGrouped(select) || isRanked({ ...select, ranking: rest })) return
     const terms = orderBy.map(({ expression }) => asReference(expression))
     if (source.isOuter || !terms.every((node) => node !== undefined && isColumnOf(node, source))) return
-    // Under 'cql', even a LEFT JOIN may leave out the rows with a null key.
     const isExact =
       source.unnest === undefined &&
       conditionCount === use.conditions.length + use.joins.length &&
-      select.from.every((each) => each === source || (each.isOuter && use.input.table.semantics === "sql"))
+      select.from.every((each) => each === source || each.isOuter)
     const order = orderBy.map((key) => ({ ...key, expression: withoutTables(withoutParentheses(key.expression)) }))
     if (select === this.#root) use.limit = { orderBy: order, count: null, isExact }
     else if (limit !== undefined && isExact) use.limit = { orderBy: order, count: limit.offset + limit.count, isExact }

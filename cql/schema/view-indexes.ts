@@ -12,7 +12,6 @@ import { shownTable } from "../../data/schema/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { ViewIndex } from "../../data/schema/view-descriptor.ts"
 import { weakensGuarantee, maintenanceOf } from "../../data/views/view-maintenance.ts"
-import { semanticsOf } from "../../data/views/view-semantics.ts"
 import { changed, findKeyspace, findTable, unchanged, withKeyspace, withTables } from "../catalog/edit.ts"
 import { ConfigurationError, InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateIndexStatement, CreateViewStatement } from "../language/ast-schema.ts"
@@ -154,7 +153,7 @@ function withIndexView(
   const schema = resolvedFor(descriptor, keyspace.name, context)
   const storageOf = (): Pick<TableDescriptor, "options" | "uuid"> => ({ options: view.options, uuid: newUuid() })
   const request = {
-    semantics: semanticsOf(view.view),
+    semantics: "sql" as const,
     isSynchronous: maintenanceOf(view).isSynchronous,
     nowMicros,
     functions,

@@ -5,19 +5,18 @@ import type { TableDescriptor } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { findTable } from "../catalog/edit.ts"
 import { RequestError } from "../errors.ts"
-import { compileView } from "./compile.ts"
+import { compileCassandraView } from "./cassandra-view.ts"
+import { type Request, compileView } from "./compile.ts"
 import type { DraftInput, ViewDraft } from "./draft.ts"
-import { type CqlType, isMultiCell } from "../../data/types/cql-type.ts"
 import { withMatchedKey } from "./written-key/match-key.ts"
-
-type Request = Parameters<typeof compileView>[1]
 
 /** Throws RequestError. */
 export function choosePlan(input: DraftInput, request: Request): ViewDraft {
+  if (request.semantics === "cql") return compileCassandraView(input, request)
   try {
     return cheaperPlan(input, request)
   } catch (error) {
-    if (!(error instanceof RequestError) || request.semantics !== "sql") throw error
+    if (!(error instanceof RequestError)) throw error
     const { statement } = request
     const draft = withMatchedKey(statement, (key) =>
       attempt(() => cheaperPlan(input, { ...request, statement: { ...statement, ...key } })),
@@ -45,12 +44,7 @@ function cheaperPlan(input: DraftInput, request: Request): ViewDraft {
     const { columns, view } = shownTable(
       resolveTable(findTable(stored, request.statement.view.name) as TableDescriptor),
     )
-    // A stage freezes collections, and under 'cql' a read can compare only those.
-    const isFrozen = (type: CqlType): boolean => view?.semantics === "sql" || !isMultiCell(type)
-    return JSON.stringify([
-      view?.listed,
-      columns.map(({ name, kind, reversed, type }) => [name, kind, reversed, isFrozen(type)]),
-    ])
+    return JSON.stringify([view?.listed, columns.map(({ name, kind, reversed }) => [name, kind, reversed])])
   }
   return reference === null || outlineOf(direct) === outlineOf(reference) ? direct : reference
 }

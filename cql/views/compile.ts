@@ -1,15 +1,14 @@
-// Compiles the query of CREATE MATERIALIZED VIEW: resolve, lower, bind, rewrite, place and emit. Each stage that is found
+// Compiles the query of an extended view: resolve, lower, bind, rewrite, place and emit. Each stage that is found
 // on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
 import { pushAll } from "../../data/support/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/schema/resolve-schema.ts"
-import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../../data/schema/schema.ts"
+import type { Schema, TableDescriptor, ViewDescriptor } from "../../data/schema/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, RequestError, orRefusal, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Constant } from "../language/ast-terms.ts"
 import type { SelectQuery } from "../language/ast-view-query.ts"
-import { readsClock } from "../language/clock-calls.ts"
-import { selectorsOf, starsOf, tablesIn } from "../language/query-tree.ts"
+import { starsOf, tablesIn } from "../language/query-tree.ts"
 import { columnNode } from "../terms/expression-tree.ts"
 import { termCql } from "../terms/term-text.ts"
 import { type Key, NO_KEY, isGiven } from "./bind/key.ts"
@@ -20,9 +19,8 @@ import { withExplicitClock } from "./clock/implied-clock.ts"
 import { withoutClock } from "./clock/isolate.ts"
 import { checkNamedZones } from "./clock/zone-limit.ts"
 import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
-import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 import type { Target } from "./emit/rows.ts"
-import { interfaceOf, listedColumnsOf, onlyRekeys, wrappedColumnsOf } from "./emit/shown-columns.ts"
+import { interfaceOf, onlyRekeys, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { zoneWarnings } from "./emit/zone-warnings.ts"
@@ -34,7 +32,6 @@ import { filteringJoin } from "./place/last-join.ts"
 import type { Layout } from "./place/layout.ts"
 import { type Placed, type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
-import { splitJoinWarnings } from "./place/stage-warnings.ts"
 import { branchesOf } from "./place/union-branches.ts"
 import { Filter } from "./plan/filter.ts"
 import { Join } from "./plan/join.ts"
@@ -55,7 +52,7 @@ import { lookupIn } from "../../data/views/stages.ts"
 import { withWrappersByValue } from "./stored/keys-by-value.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
 
-interface Request extends Omit<Target, "schema" | "keyspace" | "id"> {
+export interface Request extends Omit<Target, "schema" | "keyspace" | "id"> {
   /** The constants of the statement that stand where its text has 'now'. */
   readonly fixedTimes?: readonly Constant[]
 }
@@ -83,9 +80,8 @@ export function compileView(input: DraftInput, request: Request): ViewDraft {
 }
 
 function compileStatement(input: DraftInput, written: Request): ViewDraft {
-  if (written.semantics === "sql") checkNamedZones(written.statement)
-  const request =
-    written.semantics === "sql" ? { ...written, statement: withExplicitClock(written.statement) } : written
+  checkNamedZones(written.statement)
+  const request = { ...written, statement: withExplicitClock(written.statement) }
   const planned = new Compilation(input, request, "planned")
   const draft = planned.attempt()
   if (draft !== null && !planned.isReplanned) return draft
@@ -108,17 +104,9 @@ function selectAll(scan: Scan, isStar: boolean): Project {
   return new Project(new Filter(scan, []), outputs, isStar)
 }
 
-/** Returns a clause that Cassandra lacks. REQUIRES: the statement is in the CQL grammar. */
-function addedClause(statement: CreateViewStatement): string | null {
-  const { from, groupBy, having } = statement.query as SelectQuery
-  if (from?.form === "join") return "JOIN"
-  return groupBy.length > 0 || having !== undefined || !isGiven(statement) ? "GROUP BY" : null
-}
-
 /** Methods throw RequestError. */
 class Compilation implements Sources, Stages {
   readonly view: string
-  readonly semantics: ViewSemantics
   readonly hidesKey: boolean
   readonly hasNullEntries: boolean
   readonly equatesValues: boolean
@@ -141,17 +129,13 @@ class Compilation implements Sources, Stages {
   readonly #stored: string[] = []
   /** Warnings that hold for the view if they hold for any of its stages. */
   readonly #costs = new Set<string>()
-  /** The constructs that would mean something else under the semantics 'sql'. */
-  readonly #differences: string[] = []
-  readonly #plans: Operator[] = []
 
   constructor(input: DraftInput, request: Request, strategy: Strategy) {
     this.#strategy = strategy
     this.view = request.statement.view.name
-    this.semantics = request.semantics
-    this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
+    this.hidesKey = !isGiven(request.statement)
     this.hasNullEntries = input.stagesNullKeys !== true
-    this.equatesValues = request.semantics === "sql" && input.keepsEqualKeysApart !== true
+    this.equatesValues = input.keepsEqualKeysApart !== true
     this.hasTotals = asksForTotals(request.statement.properties)
     this.preview = input.preview
     this.#draft = new ViewDraft(input)
@@ -175,17 +159,9 @@ class Compilation implements Sources, Stages {
   }
 
   run(): ViewDraft {
-    const { statement, functions } = this.#request
-    if (functions.hasViewExtensions === true) {
-      for (const { name } of tablesIn(statement.query)) this.#draft.source(name)
-      explainingRefusals(statement, this.#draft.stored, () => this.#addView())
-      pushAll(this.#draft.warnings, differenceWarnings(this.view, this.#differences, this.#plans))
-      return this.#draft
-    }
-    const clause = addedClause(statement)
-    if (clause !== null)
-      throw new InvalidRequestError(`${clause} in materialized views needs materialized_view_extensions_enabled`)
-    this.#addCassandraView()
+    const { statement } = this.#request
+    for (const { name } of tablesIn(statement.query)) this.#draft.source(name)
+    explainingRefusals(statement, this.#draft.stored, () => this.#addView())
     return this.#draft
   }
 
@@ -193,50 +169,21 @@ class Compilation implements Sources, Stages {
     return this.#draft.schema
   }
 
-  /** The statement is its own layout. Emitting it directly reports Cassandra's errors, in Cassandra's order. */
-  #addCassandraView(): void {
-    const { statement } = this.#request
-    const { baseTable, primaryKey, clusteringOrder } = statement
-    const query = statement.query as SelectQuery
-    const selectors = starsOf(query).length > 0 ? null : selectorsOf(query)
-    const layout = { source: this.named(baseTable.name), selectors, where: query.where, primaryKey, clusteringOrder }
-    this.#draft.add(emitView(layout, this.#target(statement)))
-  }
-
-  #isCassandraView(): boolean {
-    const { statement } = this.#request
-    if (this.semantics === "sql" || statement.isSql === true || addedClause(statement) !== null) return false
-    const [query, from] = [statement.query as SelectQuery, this.named(statement.baseTable.name)]
-    const isPlain = from.branches.length === 0 && this.viewOf(from)?.listed === undefined
-    return (
-      isPlain && !readsClock(query.where) && selectorsOf(query).every(({ selectable }) => selectable.kind === "column")
-    )
-  }
-
   #addView(): void {
     const { statement } = this.#request
-    if (this.#isCassandraView()) {
-      this.#addCassandraView()
-      // The resolved query tells a preview which rows it needs.
-      if (this.preview !== undefined) new DefinitionResolver(statement, this.semantics, this).definition()
-      return
-    }
-    const resolver = new DefinitionResolver(statement, this.semantics, this)
+    const resolver = new DefinitionResolver(statement, this)
     const { isDirect, warnings } = resolver.context
     const lowering = new Lowering(resolver.context, statement.baseTable)
     const { query, key } = resolver.definition()
     try {
-      const binder = new Binder(this, isDirect)
-      const { plan, unselected, order } = binder.view(lowering.lower(query))
-      for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
+      const { plan, unselected, order } = new Binder(this, isDirect).view(lowering.lower(query))
       for (const time of this.#request.fixedTimes ?? []) resolver.text.replace(time, termCql(time))
       const shown = isGiven(key) ? "tokens" : "values"
       const compiled = this.#withKeyForms(this.#emit(plan, key, false), shown)
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
-      const tables = tablesIn(statement.query).map(({ name }) => this.named(name).table)
       const view = compiled.views[0] as TableDescriptor
-      const listed = listedColumnsOf(view, selected, tables, !isDirect || order !== undefined)
+      const listed = { listed: selected }
       const text = (): Partial<ViewDescriptor> => ({
         ...listed,
         ...(this.#hasProvenKey && { provenClustering: key.primaryKey.clustering.length }),
@@ -245,9 +192,8 @@ class Compilation implements Sources, Stages {
         queryText: resolver.queryText(),
       })
       const isPlain = this.#stored.length === 0 && isDirect && onlyRekeys(statement, view)
-      const keepsText = !isPlain && (this.#stored.length > 0 || listed.listed !== undefined)
       const isStar = isPlain && starsOf(statement.query as SelectQuery).length > 0
-      this.#draft.add(compiled, keepsText ? text() : isStar ? { includeAllColumns: true } : listed)
+      this.#draft.add(compiled, !isPlain ? text() : isStar ? { includeAllColumns: true } : listed)
       pushAll(this.#draft.warnings, [...warnings, ...this.#costs])
     } catch (error) {
       if (!(error instanceof InvalidRequestError) || (isDirect && this.#stored.length === 0)) throw error
@@ -262,7 +208,7 @@ class Compilation implements Sources, Stages {
   named(name: string): Scan {
     const table = this.#draft.source(name)
     const branches = table.view?.union === undefined ? [] : storedParts(this.#draft.keyspace, table)
-    return new Scan(underSemantics(resolveTable(table), this.semantics), undefined, branches)
+    return new Scan(underSemantics(resolveTable(table), "sql"), undefined, branches)
   }
 
   viewOf({ table: { descriptor } }: Scan): ViewDescriptor | null {
@@ -295,9 +241,9 @@ class Compilation implements Sources, Stages {
     if (!this.mayReorder(plan)) return this.store(plan)
     this.isReplanned = true
     const rows = merged(plan, this.expansions) as Project
-    const last = this.warning([], () => inPlannedOrder(rows, this.store))
+    const last = this.withoutWarnings(() => inPlannedOrder(rows, this.store))
     if (last === rows) return this.store(plan)
-    return this.warning(splitJoinWarnings(rows, this.view, this.schema), () => this.store(last))
+    return this.withoutWarnings(() => this.store(last))
   }
 
   readonly store = (plan: Operator, clock?: ClockStage): Scan => {
@@ -306,7 +252,7 @@ class Compilation implements Sources, Stages {
       () => this.#withKeyForms(this.#emit(plan, NO_KEY, true, clock), "stored"),
       (problem, syntax) => new InvalidRequestError(problem, syntax),
     )
-    return this.#addStage(plan, clock?.attach(compiled, this.semantics) ?? compiled)
+    return this.#addStage(plan, clock?.attach(compiled) ?? compiled)
   }
 
   #addStage(plan: Operator, compiled: CompiledView): Scan {
@@ -315,7 +261,7 @@ class Compilation implements Sources, Stages {
       throw new InvalidRequestError(
         `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,
       )
-    const scan = new Scan(underSemantics(resolveTable(result), this.semantics))
+    const scan = new Scan(underSemantics(resolveTable(result), "sql"))
     assert(
       plan.names.every((name) => scan.table.columnByName.has(name)),
       "a stored result has every column of its plan",
@@ -332,8 +278,7 @@ class Compilation implements Sources, Stages {
     pushAll(this.#draft.advice, advice)
   }
 
-  warning<T>(warnings: readonly string[], work: () => T): T {
-    if (this.semantics === "cql") pushAll(this.#draft.warnings, warnings)
+  withoutWarnings<T>(work: () => T): T {
     const count = this.#draft.warnings.length
     const result = work()
     this.#draft.warnings.length = count
@@ -342,17 +287,11 @@ class Compilation implements Sources, Stages {
 
   #emit(plan: Operator, key: Key, isStage: boolean, clock?: ClockStage): CompiledView {
     spendWork(WORK.view)
-    this.#plans.push(plan)
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
-    if (plan instanceof Union) {
-      const branches = branchesOf(plan, this.store, this.expansions)
-      const union = emitUnion(branches, key, target())
-      this.#noteDifferences(branches, union.views)
-      return union
-    }
+    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
     assert(isBlock(plan), "a query is a union or one SELECT")
-    const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key, this) : { plan, key }
+    const keyed = plan instanceof Project ? withNullRows(plan, key, this) : { plan, key }
     const placed = place(keyed.plan, keyed.key, this, isStage)
     if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
     this.isReplanned = this.hasLastStage = true
@@ -373,7 +312,6 @@ class Compilation implements Sources, Stages {
     if (hasConstantKey(layout)) this.#costs.add(constantKeyWarning(this.view))
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target)
-    this.#noteDifferences([layout], views)
     for (const warning of zoneWarnings(views[0] as TableDescriptor, this.schema)) this.#costs.add(warning)
     const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.viewOf(scan)?.wrappedColumns ?? [])
     const first = views[0] as TableDescriptor
@@ -386,14 +324,6 @@ class Compilation implements Sources, Stages {
   #withKeyForms(compiled: CompiledView, shown: DriversKey): CompiledView {
     const views = this.equatesValues ? withWrappersByValue(compiled.views, lookupIn(this.schema)) : compiled.views
     return { ...compiled, views: withBareKey(views, this.schema, shown) }
-  }
-
-  #noteDifferences(selects: Parameters<typeof differencesIn>[0], views: CompiledView["views"]): void {
-    assert(
-      selects.every(({ source }) => source.table.semantics === this.semantics),
-      "every source resolves expressions under the view's semantics",
-    )
-    if (this.semantics === "cql") pushAll(this.#differences, differencesIn(selects, views, this.schema))
   }
 
   /** A hidden view gets its options from the finished view. */

@@ -12,7 +12,6 @@ import { isResourceExhausted } from "../../storage/directory/errors.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
 import { snapshotScript } from "../../cql/describe/snapshot-script.ts"
-import { defaultSemantics } from "../../data/views/view-semantics.ts"
 import { originOf } from "../members/snapshot-identity.ts"
 
 /**
@@ -78,7 +77,6 @@ export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable
   const keyspace = schema.keyspaces.get(table.keyspace)
   return {
     id: table.id,
-    createStatement:
-      keyspace === undefined || isHidden(table) ? null : snapshotScript(keyspace, table, defaultSemantics(schema)),
+    createStatement: keyspace === undefined || isHidden(table) ? null : snapshotScript(keyspace, table),
   }
 }

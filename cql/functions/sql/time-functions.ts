@@ -188,7 +188,7 @@ function timezone(call: Call): ScalarFunction {
   const check = (zone: Buffer): void => {
     if (/^(?:(?:etc\/)?(?:utc|gmt)|z)$/i.test(zone.toString())) return
     throw new InvalidRequestError(
-      "AT TIME ZONE supports only 'UTC' in this view: create it WITH semantics = 'sql' for other zones",
+      "AT TIME ZONE supports only 'UTC' in this view: for other zones, use CREATE OR REPLACE",
     )
   }
   const found = strict(call, [TEXT, type], TIMESTAMP, (zone, time) => {

@@ -23,7 +23,7 @@ export class NegativeZeroCheck {
       const value = this.#reader.value(slot)
       if (value !== null && !withZeroSign(value, 0).equals(value))
         throw new InvalidRequestError(
-          `GROUP BY cannot merge -0.0 with 0.0 in the key column ${name}: use PREVIEW SELECT or a materialized view, WITH semantics = 'sql'`,
+          `GROUP BY cannot merge -0.0 with 0.0 in the key column ${name}: use PREVIEW SELECT or a materialized view`,
         )
     }
   }

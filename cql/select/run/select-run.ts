@@ -458,7 +458,7 @@ export class SelectRun implements SourceReader, SourceSink, ReducibleSink {
 
   warnOfWrappedSum(): void {
     const { table, standIn } = this.#definition
-    this.#warnings = withWrapWarning(this.#warnings, table, standIn?.isLookup === true)
+    if (standIn?.isLookup === true) this.#warnings = withWrapWarning(this.#warnings, table)
   }
 
   #stateAfterAllRows(count: number): Buffer | null {

@@ -16,7 +16,6 @@ export function bindGroups(
   outputs: readonly Output[],
   terms: readonly Selectable[],
   having: readonly Term[],
-  keepsNulls: boolean,
 ): Aggregate {
   if (nodesOf(having).some(usesWindow))
     throw new InvalidRequestError("HAVING applies before rows are ranked: write the condition on the rank in QUALIFY")
@@ -40,5 +39,5 @@ export function bindGroups(
   }
   const groupBy = [...new Set(terms.map(nameOf))]
   const kept = outputs.filter(({ name, node }) => !usesWindow(node) || groupBy.includes(name))
-  return new Aggregate(input, [...kept, ...added.outputs], groupBy, having, keepsNulls)
+  return new Aggregate(input, [...kept, ...added.outputs], groupBy, having, true)
 }

@@ -5,14 +5,13 @@ import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import { canBeNull, nullableKey } from "../plan/nullable-keys.ts"
 import type { Scan } from "../plan/scan.ts"
-import { comparedKeys, equalities } from "./join-keys.ts"
+import { comparedKeys } from "./join-keys.ts"
 
 /** Returns the same Filter over a join with wrapped keys, if its input is a join. */
-export function withJoinNulls(filter: Filter, keepsNulls: boolean): Filter {
+export function withJoinNulls(filter: Filter): Filter {
   const [written] = filter.inputs
   if (!(written instanceof Join)) return filter
-  const join = withNullMatches(written, keepsNulls)
-  return new Filter(keepsNulls ? withNullReferences(join, filter) : join, filter.conditions)
+  return new Filter(withNullReferences(withNullMatches(written), filter), filter.conditions)
 }
 
 /**
@@ -38,10 +37,9 @@ export function withNullReferences(
   return new Join(join.inputs, sides)
 }
 
-/** Makes IS NOT DISTINCT FROM between two tables a join key. Unless `isEvery`, it does so only where ON has no other. */
-function withNullMatches(join: Join, isEvery: boolean): Join {
+/** Makes IS NOT DISTINCT FROM between two tables a join key. */
+function withNullMatches(join: Join): Join {
   const sides = join.sides.map((side) => {
-    if (!isEvery && equalities(side.on, join).length > 0) return side
     const on = side.on.map((conjunct) => {
       if (conjunct.kind !== "sql" || conjunct.operator !== "isDistinct" || conjunct.isNegated !== true) return conjunct
       const [left, right] = comparedKeys(sqlNode("=", conjunct.operands), join)

@@ -3,7 +3,6 @@
 // Queries are bound from the inside out. A subquery that its consumer cannot read directly is stored first, and the
 // consumer is bound against the stored result, exactly as against a named view.
 import type { Schema, ViewDescriptor } from "../../../data/schema/schema.ts"
-import type { Star } from "../../language/ast-view-query.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
@@ -39,8 +38,6 @@ export interface Sources extends Definition {
 
 /** Methods throw InvalidRequestError. */
 export class Binder {
-  /** The columns that each `cqlStar` stands for. Those of a join are CQL texts. */
-  readonly stars = new Map<Star, { readonly ids: readonly string[]; readonly isJoin: boolean }>()
   readonly #sources: Sources
   readonly #isDirect: boolean
   /** A subquery that is read several times is stored once. */
@@ -63,7 +60,7 @@ export class Binder {
     if (orderBy === undefined || (ranking.limit ?? ranking.distinctOn) !== undefined) return this.#bind(query, "whole")
     const columns = [...query.columns]
     const order = orderBy.map(({ expression, ...direction }) => {
-      const equal = columns.filter(({ node, isStarred }) => isStarred !== true && keyOf(node) === keyOf(expression))
+      const equal = columns.filter(({ node }) => keyOf(node) === keyOf(expression))
       const column = equal.find(({ node }) => node === expression) ??
         equal[0] ?? { name: `order$${columns.length - query.columns.length}`, node: expression }
       if (equal.length === 0) columns.push(column)
@@ -79,11 +76,8 @@ export class Binder {
 
   #bind(query: Query, role: Role): Bound {
     if ("branches" in query) return this.#union(query.branches)
-    const isJoin = query.from.length > 1
-    const from = isJoin ? this.#join(query.from) : this.#from(query)
-    const { starred, ...bound } = bindSelect(query, from, role, this.#isDirect, this.#sources)
-    if (query.cqlStar !== undefined) this.stars.set(query.cqlStar, { ids: starred, isJoin })
-    return bound
+    const from = query.from.length > 1 ? this.#join(query.from) : this.#from(query)
+    return bindSelect(query, from, role, this.#isDirect, this.#sources)
   }
 
   #from(select: Select): Bound {
@@ -130,7 +124,7 @@ export class Binder {
   #withLimit({ plan, unselected }: Bound, { where }: Select): Operator {
     if (plan instanceof Union || !operatorsIn(plan).some((each) => each instanceof Window)) return plan
     const own = where.filter((node) => columnsIn(withoutTables(node)).every((name) => plan.names.includes(name)))
-    const names = plan.names.filter((name) => this.#sources.semantics === "cql" || !unselected.has(name))
+    const names = plan.names.filter((name) => !unselected.has(name))
     const outputs = names.map((name) => ({ name, node: columnNode(name) }))
     return this.#sources.withoutClock(new Project(Filter.of(plan, own.map(binderOver(plan))), outputs))
   }
@@ -171,7 +165,6 @@ function ignoresKey(groups: Select, { plan, unselected }: Bound): boolean {
   })
   const names = expressions.map(withoutTables).flatMap(columnsIn)
   return (
-    groups.cqlStar === undefined &&
     names.every((name) => plan.names.includes(name) && !unselected.has(name)) &&
     !expressions.flatMap(nodesIn).some(isListCall)
   )

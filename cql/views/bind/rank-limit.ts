@@ -4,7 +4,6 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { RANKING_FUNCTIONS, type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
 import { MAX_RANK } from "../../language/ast-view-query.ts"
-import type { ViewSemantics } from "../../../data/schema/schema.ts"
 
 interface Bound {
   readonly limit: number
@@ -22,17 +21,13 @@ interface RankLimit {
 }
 
 /** Returns the first ranking function that has a limit, or else `preferred`. Throws InvalidRequestError. */
-export function rankLimit(
-  conditions: readonly Selectable[],
-  preferred: RankingFunction,
-  semantics: ViewSemantics,
-): RankLimit {
+export function rankLimit(conditions: readonly Selectable[], preferred: RankingFunction): RankLimit {
   const conjuncts = conditions.flatMap(conjunctsOf)
   for (const name of [preferred, ...RANKING_FUNCTIONS]) {
     const limit = conjuncts.reduce((least, node) => Math.min(least, boundOf(node, name).limit), Infinity)
     if (limit === Infinity) continue
     // In SQL, a condition that no rank meets is valid.
-    if (limit < 1 && semantics === "sql") return { function: name, limit: 1, rest: conjuncts }
+    if (limit < 1) return { function: name, limit: 1, rest: conjuncts }
     checkRankLimit(limit)
     return { function: name, limit, rest: conjuncts.filter((node) => !boundOf(node, name).isExact) }
   }

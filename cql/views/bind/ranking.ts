@@ -27,12 +27,12 @@ export function bindRanking(
   selected: readonly Output[],
   input: Operator,
   from: Operator,
-  keepsNulls: boolean,
+  isDirect: boolean,
 ): Window {
   const outputs = selected.map(({ name, node }) => ({ name, node }))
   const qualify = clauses.qualify === undefined ? [] : conjunctsOf(clauses.qualify)
   const levels = levelsOf(nodesOf(outputs), qualify, limitsOf(clauses)).map((level): Level =>
-    keepsNulls ? { ...level, ranking: { ...level.ranking, nulls: "kept" } } : level,
+    isDirect ? level : { ...level, ranking: { ...level.ranking, isGeneral: true } },
   )
   return stacked(levels, outputs, input, from)
 }

@@ -1,6 +1,5 @@
 // Binds the clauses of one SELECT against its FROM. The result is a Project, an Aggregate, a Window, or a Window over an
 // Aggregate. The lowest of these reads a Filter, which may have no conditions.
-import type { ViewSemantics } from "../../../data/schema/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -8,7 +7,6 @@ import { hasAggregate } from "../../select/run/select-having.ts"
 import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
 import type { Expansions } from "../limits.ts"
 import { Filter } from "../plan/filter.ts"
-import { Join } from "../plan/join.ts"
 import { type Operator, type Output, type Term, nodesOf } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
@@ -16,7 +14,6 @@ import { Unnest } from "../plan/unnest.ts"
 import { usesWindow } from "../plan/window.ts"
 import { type Select, type Source, isReference, mapResults, selectOf } from "../query/query.ts"
 import { type Bound, binderOver } from "./columns.ts"
-import { cqlStarOf } from "./cql-star.ts"
 import { bindGroups } from "./groups.ts"
 import { withJoinNulls } from "./null-joins.ts"
 import { bindRanking, checkLimit } from "./ranking.ts"
@@ -27,26 +24,24 @@ export type Role = "whole" | "merged" | "branch"
 /** What all SELECTs of one view share. */
 export interface Definition {
   readonly view: string
-  readonly semantics: ViewSemantics
   readonly expansions: Expansions
   /** Moves the uses of the clock in one SELECT into stages. Throws InvalidRequestError. */
   readonly withoutClock: (select: Operator) => Operator
 }
 
-/** `starred` has the ids of the columns of `select.cqlStar`. Throws InvalidRequestError. */
+/** Throws InvalidRequestError. */
 export function bindSelect(
   resolved: Select,
   from: Bound,
   role: Role,
   isDirect: boolean,
-  { view, semantics, withoutClock }: Definition,
-): Bound & { starred: string[] } {
+  { view, withoutClock }: Definition,
+): Bound {
   const select = withSafeSpellings(resolved, from)
-  const { cqlStar, spellings } = select
+  const { spellings } = select
   checkLimit(select.ranking)
-  const keepsNulls = semantics === "sql" || !isDirect
   const bind = binderOver(from.plan)
-  const written = select.columns.flatMap((each) => (each.isStarred ? [] : { ...each, node: bind(each.node) }))
+  const written = select.columns.map((each) => ({ ...each, node: bind(each.node) }))
   // Whether one stored view has this SELECT as it was written.
   const isWhole =
     role === "whole" &&
@@ -61,28 +56,18 @@ export function bindSelect(
     )
   if (nodesOf(where).some(usesWindow))
     throw new InvalidRequestError("WHERE applies before rows are ranked: write the condition on the rank in QUALIFY")
-  const listed = select.columns.flatMap(({ name, isStarred }) => (isStarred ? name : []))
-  const starred = cqlStar === undefined ? [] : cqlStarOf(from, cqlStar.starOf, listed, nodesOf(where))
-  if (role === "branch" && from.unselected.size === 0 && !(input instanceof Join))
-    starred.sort((a, b) => listed.indexOf(a.name) - listed.indexOf(b.name))
-  const outputs = withoutRepeats([...starred, ...written], view)
-  const filter = withJoinNulls(new Filter(input, where), keepsNulls)
+  const outputs = withoutRepeats(written, view)
+  const filter = withJoinNulls(new Filter(input, where))
   const having = select.having.map((node, at) => termOf(bind(node), spellings?.having[at]))
-  const aggregate = aggregates(select)
-    ? bindGroups(filter, outputs, select.groupBy.map(bind), having, keepsNulls)
-    : null
+  const aggregate = aggregates(select) ? bindGroups(filter, outputs, select.groupBy.map(bind), having) : null
   const { ranking } = mapResults(selectOf({ ranking: select.ranking }), bind)
-  const isStar = isWhole && cqlStar !== undefined && written.length === 0 && input instanceof Scan
   const plan = ranks(select)
-    ? bindRanking(ranking, outputs, aggregate ?? filter, input, !isDirect)
-    : (aggregate ?? new Project(filter, outputs, isStar))
+    ? bindRanking(ranking, outputs, aggregate ?? filter, input, isDirect)
+    : (aggregate ?? new Project(filter, outputs))
   assert(new Set(plan.names).size === plan.names.length, "the columns of an operator have different names")
-  const hidden = new Set(
-    starred.flatMap(({ name, node }) => (from.unselected.has(columnsIn(node)[0] ?? "") ? name : [])),
-  )
   const selected = new Set(outputs.map(({ name }) => name))
-  const unselected = new Set(plan.names.filter((name) => hidden.has(name) || !selected.has(name)))
-  return { plan: withoutClock(plan), unselected, starred: nodesOf(starred).flatMap(columnsIn) }
+  const unselected = new Set(plan.names.filter((name) => !selected.has(name)))
+  return { plan: withoutClock(plan), unselected }
 }
 
 export function ranks({ ranking: { distinctOn, qualify, limit }, columns }: Select): boolean {

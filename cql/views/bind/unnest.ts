@@ -25,7 +25,7 @@ export function unnested(
   const { id, type } = checkedArgument(clause, source)
   // A client cannot write a null into a list.
   const isComputed = source.computation(id) !== null || source.base.descriptor.stage !== undefined
-  const keepsNulls = from.semantics === "sql" && type.kind === "list" && isComputed
+  const keepsNulls = type.kind === "list" && isComputed
   const { columns, ...hop } = keepsNulls ? withNullElements(elementsOf(clause, type)) : elementsOf(clause, type)
   const positions = positionColumns(source.base, schema).map((column) => column.id)
   return {

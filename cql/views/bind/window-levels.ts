@@ -42,7 +42,7 @@ export function levelsOf(expressions: readonly Selectable[], qualify: Selectable
   }
   const last = qualify.length === 0 ? [] : [{ ...(levels.pop() as Level), qualify }]
   const all = [...levels, ...last, ...limits.slice(shared.length)]
-  return isPlainTopN(all, calls) ? all : all.map((each) => ({ ...each, ranking: { ...each.ranking, nulls: "kept" } }))
+  return isPlainTopN(all, calls) ? all : all.map((each) => ({ ...each, ranking: { ...each.ranking, isGeneral: true } }))
 }
 
 export function newLevel(name: RankingFunction, over: Over, qualify: readonly Selectable[]): Level {
@@ -55,7 +55,6 @@ function termsOf({ partitionBy, orderBy }: Over): Selectable[] {
   return [...partitionBy, ...orderBy.map(({ expression }) => expression)]
 }
 
-/** Under the semantics 'cql', such a ranking leaves out the rows that have a null in its terms. */
 function isPlainTopN(levels: readonly Level[], calls: readonly WindowCall[]): boolean {
   const { ranking } = levels[0] as Level
   const isPlain = ({ orderBy, frame, isNamed }: Over): boolean =>

@@ -1,7 +1,7 @@
 // What one stage computes from the clock and the rows of its source (`ViewClock`), while a view is being compiled.
 import { isMultiCell } from "../../../data/types/cql-type.ts"
 import { resolveTable, underSemantics } from "../../../data/schema/resolve-schema.ts"
-import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../../../data/schema/schema.ts"
+import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema/schema.ts"
 import { shownTable } from "../../../data/schema/shown-table.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { typeName } from "../../../data/types/type-name.ts"
@@ -87,9 +87,9 @@ export class ClockStage {
   }
 
   /** Adds the terms to the descriptor of the source. Throws InvalidRequestError. */
-  attach({ views, warnings }: CompiledView, semantics: ViewSemantics): CompiledView {
+  attach({ views, warnings }: CompiledView): CompiledView {
     const [source, ...parts] = views as [TableDescriptor, ...TableDescriptor[]]
-    const shown = underSemantics(shownTable(resolveTable(source)), semantics)
+    const shown = underSemantics(shownTable(resolveTable(source)), "sql")
     const terms = new ClockTerms((node) => typeName(typeOverClock(node, shown)) === "duration")
     const continuous = [...this.conditions, ...this.#columns.values()].find((node) => !terms.isTerm(node))
     if (continuous !== undefined) throw continuousClock(continuous)

@@ -137,7 +137,7 @@ function overGroups(block: Block): Block | null {
   const having = nodesOf(block.having).flatMap(conjunctsOf)
   const conditions = having.filter(readsClock).map(grouped)
   const kept = having.flatMap((node) => (readsClock(node) ? [] : { node }))
-  const aggregate = new Aggregate(block.inputs[0], groups.outputs, block.groupBy, kept, block.keepsNulls)
+  const aggregate = new Aggregate(block.inputs[0], groups.outputs, block.groupBy, kept, block.needsNullGroups)
   return new Project(Filter.of(aggregate, conditions), outputs)
 }
 

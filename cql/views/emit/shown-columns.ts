@@ -10,7 +10,6 @@ import type {
 } from "../../../data/schema/schema.ts"
 import { shownTable } from "../../../data/schema/shown-table.ts"
 import { findTable } from "../../catalog/edit.ts"
-import { isWrapperType } from "../../functions/key-functions.ts"
 import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { starsOf } from "../../language/query-tree.ts"
@@ -26,36 +25,14 @@ import { scanOf } from "../plan/selection.ts"
 export type WrappedColumns = NonNullable<ViewDescriptor["wrappedColumns"]>
 
 /**
- * Under SQL's semantics, `SELECT *` returns the `selected` columns. Under CQL's it returns all, except for those that the
- * compiler made up: their names have a `$`, and no table in FROM has them. A query that `isRewritten` always gets a list,
- * which also keeps it from the nodes of releases that cannot compile its text.
- */
-export function listedColumnsOf(
-  view: TableDescriptor,
-  selected: readonly string[],
-  from: readonly TableSchema[],
-  isRewritten: boolean,
-): Pick<ViewDescriptor, "listed"> {
-  if (view.view?.semantics === "sql") return { listed: selected }
-  const { columns } = shownTable(resolveTable(view))
-  const isOfUser = (name: string): boolean =>
-    selected.includes(name) ||
-    from.some(
-      ({ columnByName }) => columnByName.has(name) && !isWrapperType((columnByName.get(name) as ColumnSchema).type),
-    )
-  const listed = columns.map(({ name }) => name).filter((name) => !name.includes("$") || isOfUser(name))
-  return listed.length === columns.length && !isRewritten ? {} : { listed }
-}
-
-/**
- * Whether a view under 'sql' only selects columns of one table, filters its rows and gives them a PRIMARY KEY. Its
+ * Whether an extended view only selects columns of one table, filters its rows and gives them a PRIMARY KEY. Its
  * descriptor is then its whole definition, so that it follows ALTER TABLE as a Cassandra-style view does. With `*`, it
  * also has that view's order of columns.
  */
 export function onlyRekeys(statement: CreateViewStatement, { view }: TableDescriptor): boolean {
   const { query, columnNames } = statement
-  const { semantics, written, join, groups, ranking } = view as ViewDescriptor
-  if (semantics !== "sql" || !isGiven(statement) || !("from" in query) || query.from?.form !== "table") return false
+  const { written, join, groups, ranking } = view as ViewDescriptor
+  if (!isGiven(statement) || !("from" in query) || query.from?.form !== "table") return false
   if (starsOf(query).length > 0 && query.selectors.length > 1) return false
   return (written ?? join ?? groups ?? ranking ?? columnNames ?? query.orderBy) === undefined
 }
@@ -84,7 +61,7 @@ export function interfaceOf(keyspace: KeyspaceDescriptor, view: string): string 
 
 /** A stage wraps the clustering columns of a LEFT JOIN's table. That changes no result unless the view selects them. */
 function withoutUnseenWrappers({ columns, regulars, view }: TableSchema): ColumnSchema[] {
-  const unseen = regulars.filter(({ name }) => view?.semantics === "sql" && view.listed?.includes(name) === false)
+  const unseen = regulars.filter(({ name }) => view?.listed?.includes(name) === false)
   const holds = (key: ColumnSchema, value: ColumnSchema): boolean =>
     key.kind === "clustering" && key.name === keyNameOf(value.name)
   return columns.flatMap((column) => {

@@ -56,7 +56,7 @@ export function unstoredUnion(branches: readonly Branch[], target: Target): Scan
   const { views } = emitUnion(branches, NO_KEY, { ...target, id: UNSTORED_ID })
   const unstored = views.map((branch) => ({ ...branch, name: `${branch.name}$from` }))
   const table = resolveTable({ ...(unstored[0] as TableDescriptor), name: "subquery" })
-  return new Scan(underSemantics(table, target.semantics), undefined, unstored)
+  return new Scan(underSemantics(table, "sql"), undefined, unstored)
 }
 
 /** Throws InvalidRequestError. REQUIRES: the layout reads a union. */
@@ -94,7 +94,7 @@ export function emitOnUnion(layout: Layout, target: Target): CompiledView {
 function overBranch(layout: Layout, branch: TableDescriptor, { schema }: Target): Layout {
   const { source } = layout
   const { table, alias } = scanOf(source)
-  const scan = new Scan(underSemantics(resolveTable({ ...branch, name: table.name }), table.semantics), alias)
+  const scan = new Scan(underSemantics(resolveTable({ ...branch, name: table.name }), "sql"), alias)
   if (!(source instanceof Unnest)) return { ...layout, source: scan }
   return { ...layout, source: new Unnest(scan, source.clause, unnested(source.clause, scan.table, schema).table) }
 }

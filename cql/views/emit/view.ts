@@ -24,7 +24,7 @@ import { withJoinRanking, withRanking } from "./ranking.ts"
 import { type Target, partTarget, rowsView } from "./rows.ts"
 import { withFeatureLevel } from "./sql-features.ts"
 import { type StoredExpression, storedExpressions } from "./stored-expressions.ts"
-import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
+import { unnestWarnings } from "./unnest-warnings.ts"
 
 export interface CompiledView {
   /** The view, followed by its hidden parts. */
@@ -39,10 +39,10 @@ export function emitView(layout: Layout, target: Target): CompiledView {
   const from = scanOf(source).table.descriptor
   const built = source instanceof Join ? ofJoin(layout, source, target) : ofTable(layout, source, target)
   assert(
-    built.views.every(({ id }, at) => id === target.id + at),
+    built.every(({ id }, at) => id === target.id + at),
     "a view and its parts have consecutive ids",
   )
-  const maintained = withFeatureLevel(built.views, layout, statement.isSql === true, from, schema).map((view) =>
+  const maintained = withFeatureLevel(built, layout, statement.isSql === true, from, schema).map((view) =>
     withSqlNotNull(
       withMaintenance(withFailureFlag(withRevision(view, schema), schema), statement.properties, target.nowMicros),
       from,
@@ -50,11 +50,7 @@ export function emitView(layout: Layout, target: Target): CompiledView {
   )
   const keyspace = withTables(target.keyspace, maintained)
   const created = maintained[0] as TableDescriptor
-  const warnings = [
-    ...checkRules(keyspace, created),
-    ...(target.semantics === "sql" ? [] : built.warnings),
-    ...unnestWarnings(created, schema),
-  ]
+  const warnings = [...checkRules(keyspace, created), ...unnestWarnings(created, schema)]
   return { views: withCurrentRules(keyspace, created), warnings }
 }
 
@@ -87,16 +83,11 @@ function withRevision(part: TableDescriptor, schema: Schema): TableDescriptor {
 function withFailureFlag(part: TableDescriptor, schema: Schema): TableDescriptor {
   const view = part.view as ViewDescriptor
   const isFallible = ({ node, condition = node, table }: StoredExpression): boolean => canFail(condition, table)
-  if (view.semantics !== "sql" || !storedExpressions(part, schema).some(isFallible)) return part
+  if (!storedExpressions(part, schema).some(isFallible)) return part
   return { ...part, view: { ...view, canFail: true } }
 }
 
-function ofTable(layout: Layout, source: Scan | Unnest, target: Target): CompiledView {
-  const views = storedViews(layout, source, target)
-  return { views, warnings: tableWarnings(layout, views[0] as TableDescriptor, target.schema) }
-}
-
-function storedViews(layout: Layout, source: Scan | Unnest, target: Target): TableDescriptor[] {
+function ofTable(layout: Layout, source: Scan | Unnest, target: Target): TableDescriptor[] {
   const { groups, rank, where } = layout
   const { schema } = target
   const rows = (): TableDescriptor => rowsView(layout, source, target)
@@ -117,7 +108,7 @@ function storedViews(layout: Layout, source: Scan | Unnest, target: Target): Tab
   return [withCorrection(rows, advise)]
 }
 
-function ofJoin(layout: Layout, source: Join, target: Target): CompiledView {
+function ofJoin(layout: Layout, source: Join, target: Target): TableDescriptor[] {
   const inputs = source.inputs.map(({ table, alias }) => new Scan(withFailureColumn(table), alias))
   const join = source.over(inputs, (node) => node)
   const { groups, rank } = layout
@@ -134,5 +125,5 @@ function ofJoin(layout: Layout, source: Join, target: Target): CompiledView {
   }) as [TableDescriptor, ...TableDescriptor[]]
   const grouped = groups === undefined ? rows : withGroups(rows, groups, schema)
   const view = rank === undefined ? grouped : withJoinRanking(rows, layout, rank, schema)
-  return { views: [view, ...parts], warnings: joinWarnings(definition, join, view, schema) }
+  return [view, ...parts]
 }

@@ -26,7 +26,7 @@ export function describeCall(node: Selectable, scope: CallScope): Computation & 
   if (!isWindowCall(node)) return { ...computationOf(node, scope.table), type: nativeType("bigint") }
   const call = withoutOver(node)
   for (const each of nodesIn(call)) {
-    const rejection = rejectionOf(each, `(got ${expressionCql(call)})`, scope.userFunctions, scope.table.semantics)
+    const rejection = rejectionOf(each, `(got ${expressionCql(call)})`, scope.userFunctions)
     if (rejection !== null) throw new InvalidRequestError(rejection, each)
   }
   // Nodes evaluate the stored text, so it must fit the parser's limits.

@@ -16,7 +16,7 @@ export function flattened(
   isDistinct: boolean,
   context: Context,
 ): Select {
-  const ordered = withInheritedOrder(withIndependentUnnests(resolved, context), context)
+  const ordered = withInheritedOrder(withIndependentUnnests(resolved, context))
   let select = chained(ordered, context)
   while (select.groupBy.some((node) => hasOwn(node, isSetCall)))
     select = chained(withCallsInFrom(select, context) as Select, context)

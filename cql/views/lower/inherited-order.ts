@@ -27,10 +27,6 @@ const BY_POSITION = /^(row_number|ntile|lag|lead|first_value|last_value|nth_valu
 const BY_PEERS = /^(rank|dense_rank|percent_rank|cume_dist)$/
 const WHOLE: Frame = { unit: "rows", start: { side: "preceding" }, end: { side: "following" } }
 
-export function withInheritedOrder(select: Select, context: Context): Select {
-  return context.isSql ? inheriting(select) : select
-}
-
 /** Returns the value of `ARRAY (query)`. Throws InvalidRequestError. */
 export function arrayOfRows(query: Query, context: Context): Selectable {
   if (columnsOf(query).length !== 1) throw new InvalidRequestError("subquery must return only one column")
@@ -42,12 +38,12 @@ export function arrayOfRows(query: Query, context: Context): Selectable {
     node: { ...callNode("array_agg", [node]), ...(orderBy && { orderBy: aggregateOrder(orderBy) }) },
   }))
   return callNode("coalesce", [
-    { kind: "subquery", query: inheriting({ ...rows, columns, ranking: {} }) },
-    parseExpression(context.isSql ? "'{}'" : "[]"),
+    { kind: "subquery", query: withInheritedOrder({ ...rows, columns, ranking: {} }) },
+    parseExpression("'{}'"),
   ])
 }
 
-function inheriting(select: Select): Select {
+export function withInheritedOrder(select: Select): Select {
   const { distinctOn, limit, orderBy } = select.ranking
   const hasRows = !isGrouped(select)
   const needsOrder = (node: Selectable): boolean =>

@@ -74,7 +74,7 @@ export class Lowering {
   }
 
   #guarded(select: Select): Select {
-    return withGuardedSubqueries(withStoredArguments(select, this.#context), this.#context)
+    return withGuardedSubqueries(withStoredArguments(select), this.#context)
   }
 
   #withLoweredFrom(select: Select): Select {

@@ -26,7 +26,6 @@ const TOTAL =
   /^(coalesce|nullif|least|greatest|lower|upper|length|concat|concat_ws|[blr]?trim|date_trunc|date_part|abs|round|floor|ceil)$/
 
 export function withGuardedSubqueries(select: Select, context: Context): Select {
-  if (!context.isSql) return select
   const inner = [...select.where, ...select.from.flatMap(({ isOuter, on }) => (isOuter ? [] : on))]
   const from = select.from.map((source) => {
     const { rows } = source

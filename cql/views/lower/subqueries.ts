@@ -97,11 +97,7 @@ export class Subqueries {
   #aggregate(rows: Select, call: Selectable): Selectable {
     const name = call.kind === "function" ? call.name.name : "count"
     if (name.endsWith("count")) return callNode("coalesce", [this.#joins.aggregate(rows, call), ZERO])
-    if (this.#context.isSql || call.kind !== "function" || !["sum", "avg"].includes(name))
-      return this.#joins.aggregate(rows, call)
-    // In CQL these are zero without values.
-    const count = { ...callNode("count", call.arguments), ...(call.filter && { filter: call.filter }) }
-    return this.#joins.aggregate(rows, onlyIf([sqlNode(">", [count, ZERO])], call))
+    return this.#joins.aggregate(rows, call)
   }
 
   #exists(query: Query): Selectable {

@@ -77,7 +77,7 @@ export function withJoinedUnnest(select: Select, at: number, context: Context): 
 }
 
 /** Computes each argument that a view cannot unnest when a row is written in a subquery, which a stage then stores. */
-export function withStoredArguments(select: Select, context: Context): Select {
+export function withStoredArguments(select: Select): Select {
   const from = select.from.map((source) => {
     const { alias, rows, unnest } = source
     if (unnest === undefined) return source
@@ -88,12 +88,12 @@ export function withStoredArguments(select: Select, context: Context): Select {
       },
       alias,
     )
-    if (!needsStoring(source, unnest, used, context)) return source
+    if (!needsStoring(source, unnest, used)) return source
     const name = STORED_ELEMENTS
     const passed = used
       .filter((each) => !unnest.names.includes(each))
       .map((each) => ({ name: each, node: reference(alias, each) }))
-    const node = unnest.hasOrdinality && context.isSql ? asList(unnest.argument) : unnest.argument
+    const node = unnest.hasOrdinality ? asList(unnest.argument) : unnest.argument
     const stored = selectOf({ columns: [...passed, { name, node }], from: [sourceOf(alias, rows)] })
     return {
       ...source,
@@ -140,9 +140,9 @@ function withAttachedUnnest(select: Select, at: number, context: Context): Selec
 function elementsOf({ argument, names, hasOrdinality }: UnnestClause, context: Context): Select {
   const [alias, list] = [context.name("list"), context.name("elements")]
   const isMap = !hasOrdinality && names.length > 1
-  const isOrdered = hasOrdinality || (!isMap && (context.isSql || referencesOf(argument).length === 0))
+  const isOrdered = hasOrdinality || !isMap
   const all = isOrdered && !hasOrdinality ? [...names, context.name("position")] : names
-  const rows = selectOf({ columns: [{ name: list, node: isOrdered && context.isSql ? asList(argument) : argument }] })
+  const rows = selectOf({ columns: [{ name: list, node: isOrdered ? asList(argument) : argument }] })
   return selectOf({
     columns: names.map((name) => ({ name, node: reference(alias, name) })),
     from: [
@@ -165,9 +165,7 @@ function needsStoring(
   { alias, rows }: Source,
   { argument, hasOrdinality, isKeyedByRow }: UnnestClause,
   used: readonly string[],
-  context: Context,
 ): boolean {
-  if (context.isDirect && !context.isSql) return false
   if (isKeyedByRow === true && !isReference(withoutParentheses(argument))) return true
   const inputs = referencesOf(argument)
   if (
@@ -182,5 +180,5 @@ function needsStoring(
     collections.some(({ field }) => hasOrdinality || !isReference(withoutParentheses(argument)) || used.includes(field))
   )
     return true
-  return context.isSql && !inputs.every(({ field }) => propagatesNull(withoutTables(argument), field))
+  return !inputs.every(({ field }) => propagatesNull(withoutTables(argument), field))
 }

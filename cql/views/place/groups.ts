@@ -72,12 +72,11 @@ export function groupsLayout(aggregate: Aggregate, source: Scan | Unnest, given:
 /** Throws InvalidRequestError. It precedes the check for bare columns, which a user-defined aggregate would fail. */
 export function checkDeterministic(aggregate: Aggregate, userFunctions: readonly string[]): void {
   const { values, having } = aggregate
-  const { semantics } = scanOf(aggregate).table
   for (const node of nodesOf([...values, ...having])) {
     const got = `(got ${expressionCql(node)})`
     for (const each of nodesIn(node)) {
       // The view's stored rows keep the timestamps and TTLs of the base cells, so writetime() and ttl() are allowed.
-      const refusal = each.kind === "cellAttribute" ? null : rejectionOf(each, got, userFunctions, semantics)
+      const refusal = each.kind === "cellAttribute" ? null : rejectionOf(each, got, userFunctions)
       if (refusal !== null) throw new InvalidRequestError(refusal, each)
     }
   }

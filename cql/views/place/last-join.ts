@@ -32,12 +32,10 @@ export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean):
     .filter(({ side }) => side > 0)
   const needsTotal = join.inputs.some((scan, side) => side > 0 && !join.isOuter(side) && isTotal(scan))
   if (tested.length === 0 && !needsTotal) return null
-  // Under 'cql', readers see the key columns of the later tables, which a stage would have to wrap.
-  const hidesKey = join.table.semantics === "sql"
   // NOT IN joins such a total, which tells whether its subquery has a null.
   const isFlag = (scan: Scan): boolean =>
     isTotal(scan) && scan.table.regulars.every(({ type, hidden }) => hidden !== null || typeName(type) === "boolean")
-  if (hasConstantKey(layout) && !(hidesKey && join.inputs.slice(1).every(isFlag)))
+  if (hasConstantKey(layout) && !join.inputs.slice(1).every(isFlag))
     return {
       obstacle:
         "it has no equality, so a stage would reread all its rows: add one, or if the query has NOT IN, write NOT EXISTS instead",
@@ -51,7 +49,7 @@ export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean):
   const joined = keys.flatMap(({ expressions }) => expressions)
   const hasOneRow = join.inputs.map((scan, side) => isTotal(scan) || coversKey(joined, side, join))
   // A change of a later table makes the stage reread the partition, or in an anti-join each row's first match.
-  const probed = hidesKey && hasOneRow[0] === true ? unmatchedSides(join, where) : []
+  const probed = hasOneRow[0] === true ? unmatchedSides(join, where) : []
   const repeated = hasOneRow.findIndex((isOne, side) => side > 0 && !isOne && !probed.includes(side))
   if (repeated !== -1) {
     const values = joined.map((node) => wrappedIn(node) ?? node)

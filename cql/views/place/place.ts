@@ -37,7 +37,6 @@ import { rowsLayout } from "./rows.ts"
 import { argumentsToStore, withGuardedArguments } from "./sorted-arguments.ts"
 import { MAX_JOIN_SIDES, type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { stageAdvice } from "./stage-advice.ts"
-import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { type KeyScope, hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
 import { type ProveKey, underUniqueKey } from "./unique-key.ts"
@@ -53,13 +52,13 @@ export interface Stages extends Definition, KeyScope, GroupRules {
   readonly storeUnordered: Store
   /** Tells EXPLAIN why the plan is not a cheaper one. */
   advise(advice: readonly string[]): void
-  /** Reports `warnings` instead of those of the stages that `work` stores, which would name generated columns. */
-  warning<T>(warnings: readonly string[], work: () => T): T
+  /** Drops the warnings of the stages that `work` stores, which would name generated columns. */
+  withoutWarnings<T>(work: () => T): T
 }
 
 export interface Placed {
   readonly layout: Layout
-  /** False if the layout's warnings have been reported in terms of the query. */
+  /** False if the layout's warnings would name generated columns. */
   readonly hasOwnWarnings: boolean
 }
 
@@ -83,7 +82,7 @@ export function needsStage(input: Operator, consumer: Consumer): boolean {
 
 /** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
 export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
-  if (plan instanceof Aggregate && plan.keepsNulls) {
+  if (plan instanceof Aggregate && plan.needsNullGroups) {
     const grouped = withNullGroups(withEqualArguments(plan, stages), key, stages)
     return place(grouped.plan, grouped.key, stages, isStage)
   }
@@ -111,9 +110,6 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     return inStages(plan, key, stages, layout)
   }
   if (!hasComputableKey(layout, whereOf(block), scope)) {
-    // Only a top-N view that needs no stage for its key leaves out rows with a null there.
-    if (block instanceof Window && block.ranking.nulls === undefined)
-      return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
     stages.advise(stageAdvice(block, COMPUTED_KEY))
     return inStages(block, key, stages, COMPUTED_KEY)
   }
@@ -152,15 +148,14 @@ function layoutOf(block: Block, key: Key, view: string): Layout | Misfit {
 function withFewerRows(aggregate: Aggregate, layout: Layout, stages: Stages): Layout | null {
   const store = stages.storeOptional
   if (!(layout.source instanceof Join) || store === null) return null
-  const warnings = splitJoinWarnings(aggregate, stages.view, stages.schema)
-  const rewritten = stages.warning([], () => aggregatedFirst(aggregate, store))
+  const rewritten = stages.withoutWarnings(() => aggregatedFirst(aggregate, store))
   const cheaper = rewritten === aggregate ? null : layoutOf(rewritten, NO_KEY, stages.view)
   if (cheaper === null || typeof cheaper === "string") return null
   if (canonicalJson(cheaper.groups?.key) !== canonicalJson(layout.groups?.key)) return null
-  return stages.warning(warnings, () => cheaper)
+  return cheaper
 }
 
-/** The conditions change no result. They replace the advice to write them, which would name the stored columns. */
+/** The added conditions change no result. They tell later passes that the ranked columns are not null. */
 function overStoredGroups(block: Block, groups: Aggregate, stages: Stages): Block {
   // The groups compute the wrapped keys above them, which would otherwise take another stage.
   const columns = new Selection(groups, groups.outputs)
@@ -177,9 +172,7 @@ function overStoredGroups(block: Block, groups: Aggregate, stages: Stages): Bloc
   if (!(block instanceof Window)) return withSource(rest, stored)
   const ranked = groups.outputs.filter(({ name }) => block.terms.some((term) => propagatesNull(term, name)))
   const where = ranked.map(({ name }) => sqlNode("isNull", [columnNode(name)], true))
-  return stages.warning(rankedGroupWarnings(groups, ranked, stages.view), () =>
-    rest.over([Filter.of(stored, where)], (node) => node),
-  )
+  return rest.over([Filter.of(stored, where)], (node) => node)
 }
 
 /** For a join without an equality the stage is optional, because it saves work only where compared values repeat. */
@@ -204,9 +197,7 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
   const needsRows = levels.some((level) => !(level instanceof Project)) || isGiven(key)
   const split = (block: Block): Block => {
     if (!needsRows) return overStoredPrefix(block, stages.store)
-    const computed = keyTermsOf(block, keyed.key).filter(
-      (node) => misfit === COMPUTED_KEY || replacesNulls(node, stages.semantics),
-    )
+    const computed = keyTermsOf(block, keyed.key).filter((node) => misfit === COMPUTED_KEY || replacesNulls(node))
     const store = levels.every(ignoresOrder) ? stages.storeUnordered : stages.store
     if (!(block instanceof Aggregate)) return overStoredRows(block, store, computed)
     const whole = withoutBareColumns(block, stages.view)
@@ -214,13 +205,11 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
     const keys = misfit === COMPUTED_KEY && !(source instanceof Join) ? computed : []
     return overStoredRows(rest, store, keys, argumentsToStore(rest, stages))
   }
-  const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
   try {
-    const { layout } = stages.warning(warnings, () => {
+    const { layout } = stages.withoutWarnings(() => {
       const rest = above.reduce((input, level) => withSource(level, input), split(bare))
       return place(rest, keyed.key, stages, false)
     })
-    // The warnings of the join do not cover a ranking above it.
     return { layout, hasOwnWarnings: !(source instanceof Join) || above.some((level) => level instanceof Window) }
   } catch (error) {
     if (!(error instanceof UnstorableResultError)) throw error

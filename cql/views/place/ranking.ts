@@ -27,7 +27,7 @@ interface Order extends Over {
 
 /** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
 export function rankingLayout(window: Window, source: Source, given: Key): Layout | Misfit {
-  const { rest: conditions, ...limit } = rankLimit(window.qualify, window.ranking.function, source.table.semantics)
+  const { rest: conditions, ...limit } = rankLimit(window.qualify, window.ranking.function)
   const isJoin = source instanceof Join
   const order = isJoin ? orderOfJoin(window, source) : orderOfTable(window.ranking, rowKeyOf(source.table))
   if (typeof order === "string") return order

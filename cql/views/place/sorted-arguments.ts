@@ -23,13 +23,12 @@ export function argumentsToStore(aggregate: Aggregate, scope: KeyScope): Selecta
   const needsStage = (value: Selectable): boolean => {
     if (isMultiCell(checkedType(value, source.table, []))) return true
     // A key that is a tuple needs all its fields, but in SQL a row with a null is a value.
-    if (value.kind === "tuple" && source.table.semantics === "sql")
-      return value.elements.some((each) => canBeNull(each, filter))
+    if (value.kind === "tuple") return value.elements.some((each) => canBeNull(each, filter))
     if (value.kind === "column" && source.table.view === null) return false
     if (source instanceof Join) {
       const isReplaced = (name: string): boolean =>
         !propagatesNull(value, name) && canBeNull(columnNode(name), filter) && !isAmong(columnNode(name), keys)
-      return !isStrictByDefinition(value, source.table.semantics) && columnsIn(value).some(isReplaced)
+      return !isStrictByDefinition(value, "sql") && columnsIn(value).some(isReplaced)
     }
     const canKey = (terms: readonly Selectable[]): boolean => isComputable(terms, source, whereOf(aggregate), scope)
     return !canKey(canKey(keys) ? [...keys, value] : [value])

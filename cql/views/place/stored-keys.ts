@@ -2,7 +2,7 @@
 // keep its null. One that replaces nulls, such as `coalesce(a, 0)`, is first stored by a stage, which also follows expiry.
 import { isMultiCell } from "../../../data/types/cql-type.ts"
 import { resolveTable, underSemantics } from "../../../data/schema/resolve-schema.ts"
-import type { ColumnSchema, Schema, ViewSemantics } from "../../../data/schema/schema.ts"
+import type { ColumnSchema, Schema } from "../../../data/schema/schema.ts"
 import { isElement } from "../../../data/entries/view-shape.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
@@ -40,8 +40,8 @@ export function keyTermsOf(block: Block, { primaryKey: { partitionKey, clusterin
 }
 
 /** Whether the expression can have a value although one of its columns is null. */
-export function replacesNulls(node: Selectable, semantics: ViewSemantics): boolean {
-  return !isStrictByDefinition(node, semantics) && columnsIn(node).some((name) => !propagatesNull(node, name))
+export function replacesNulls(node: Selectable): boolean {
+  return !isStrictByDefinition(node, "sql") && columnsIn(node).some((name) => !propagatesNull(node, name))
 }
 
 /** Whether each table of the layout can compute its part of the key when a row is written. Throws InvalidRequestError. */
@@ -124,30 +124,32 @@ export function isComputable(
   const isComputed = terms.some((node) => node.kind !== "column" && columnsIn(node).length > 0)
   // The columns of a view may be expressions themselves.
   if (table.view === null && !isComputed) return true
-  return (
-    branches.length === 0 ? [table] : branches.map((each) => underSemantics(resolveTable(each), table.semantics))
-  ).every((from) => {
-    // A view on a view with null entries inherits their key by default.
-    const hasNullEntries = scope.hasNullEntries || from.view?.nullableKeyColumns !== undefined
-    const elements = input instanceof Unnest ? unnested(input.clause, from, schema) : null
-    const source = new ViewSource(elements?.table ?? from, schema, elements?.unnesting ?? null)
-    const key = source.keyInputs(terms.map((node) => source.resolve(node, "").id))
-    const inputs = [...new Set(key.flatMap((id) => source.sourcesOf(id)))]
-    const cells = inputs.filter(({ kind, id }) => kind === "regular" && !isElement(id))
-    const isFrozen = (column: ColumnSchema): boolean => !isMultiCell(column.type) || column === source.collection
-    if (isComputed && (cells.length > MAX_NEW_KEY_COLUMNS || !cells.every(isFrozen))) return false
-    const isPresentWith = (conditions: readonly Selectable[]): boolean => {
-      const predicates = [...source.inheritedPredicates(), ...conditions.map((node) => source.resolve(node, "").id)]
-      const ids = key.map((id) => ({ id }))
-      const isPresent = presenceIn({ source, key: ids, filters: source.inheritedFilters(), predicates })
-      return key.every((id) =>
-        source.sourcesOf(id).every((column) => isPresent(column) || (hasNullEntries && keepsNull(source, id, column))),
+  return (branches.length === 0 ? [table] : branches.map((each) => underSemantics(resolveTable(each), "sql"))).every(
+    (from) => {
+      // A view on a view with null entries inherits their key by default.
+      const hasNullEntries = scope.hasNullEntries || from.view?.nullableKeyColumns !== undefined
+      const elements = input instanceof Unnest ? unnested(input.clause, from, schema) : null
+      const source = new ViewSource(elements?.table ?? from, schema, elements?.unnesting ?? null)
+      const key = source.keyInputs(terms.map((node) => source.resolve(node, "").id))
+      const inputs = [...new Set(key.flatMap((id) => source.sourcesOf(id)))]
+      const cells = inputs.filter(({ kind, id }) => kind === "regular" && !isElement(id))
+      const isFrozen = (column: ColumnSchema): boolean => !isMultiCell(column.type) || column === source.collection
+      if (isComputed && (cells.length > MAX_NEW_KEY_COLUMNS || !cells.every(isFrozen))) return false
+      const isPresentWith = (conditions: readonly Selectable[]): boolean => {
+        const predicates = [...source.inheritedPredicates(), ...conditions.map((node) => source.resolve(node, "").id)]
+        const ids = key.map((id) => ({ id }))
+        const isPresent = presenceIn({ source, key: ids, filters: source.inheritedFilters(), predicates })
+        return key.every((id) =>
+          source
+            .sourcesOf(id)
+            .every((column) => isPresent(column) || (hasNullEntries && keepsNull(source, id, column))),
+        )
+      }
+      // A view that unnests a non-frozen collection cannot compute with it.
+      return (
+        isPresentWith([]) ||
+        isPresentWith(where.filter((node) => !columnsIn(node).includes(source.collection?.name ?? "")))
       )
-    }
-    // A view that unnests a non-frozen collection cannot compute with it.
-    return (
-      isPresentWith([]) ||
-      isPresentWith(where.filter((node) => !columnsIn(node).includes(source.collection?.name ?? "")))
-    )
-  })
+    },
+  )
 }

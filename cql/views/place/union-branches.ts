@@ -98,7 +98,7 @@ export function unionColumns(branches: readonly Branch[], schema: Schema): Union
       isUntyped(node) ? null : freeze(checkedType(node, (branches[at] as Branch).from, userFunctions)),
     )
     const type = unifiedType(name, nodes, types, from)
-    return { name, type, nodes: nodes.map((node, at) => converted(node, types[at] ?? null, type, from)) }
+    return { name, type, nodes: nodes.map((node, at) => converted(node, types[at] ?? null, type)) }
   })
 }
 
@@ -128,9 +128,9 @@ function unifiedType(
   )
 }
 
-function converted(node: Selectable, own: CqlType | null, type: CqlType, { semantics }: SemanticRules): Selectable {
+function converted(node: Selectable, own: CqlType | null, type: CqlType): Selectable {
   const name = sqlTypeName(type)
-  if (semantics === "sql" && name === "timestamp" && !isLocalTime(type) && !(own !== null && hasTimeZone(own)))
+  if (name === "timestamp" && !isLocalTime(type) && !(own !== null && hasTimeZone(own)))
     return parseExpression(`CAST(${expressionCql(node)} AS timestamptz)`)
   if (own !== null && sqlTypeName(own) === name) return node
   // JSON types have no type hints.
@@ -138,7 +138,7 @@ function converted(node: Selectable, own: CqlType | null, type: CqlType, { seman
   if (node.kind === "null" || expressionCql(node) === UNTYPED_NULL)
     return parseExpression(hasUserType(type) ? UNTYPED_NULL : `(${name}) NULL`)
   const isHinted = own === null || node.kind === "constant" || name === "uuid"
-  const target = semantics === "sql" && name === "float" ? "real" : name
+  const target = name === "float" ? "real" : name
   return parseExpression(
     isHinted ? `(${name}) ${expressionCql(asOperand(node))}` : `CAST(${expressionCql(node)} AS ${target})`,
   )

@@ -1,11 +1,9 @@
-// Prepares the input of a Window. A term that can be null is wrapped (plan/nullable-keys.ts), unless the window is a plain
-// top-N view under CQL's semantics, which leaves such rows out.
+// Prepares the input of a Window. A term that can be null is wrapped (plan/nullable-keys.ts).
 import type { Selectable, SortKey } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { asOperand, columnNode, replaceColumns } from "../../terms/expression-tree.ts"
 import { isAmong } from "../bind/join-keys.ts"
 import { rankLimit } from "../bind/rank-limit.ts"
-import type { Definition } from "../bind/select.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { canBeNull, isNullableKey, keyNameOf, nullableKey, nullableKeys } from "../plan/nullable-keys.ts"
@@ -18,16 +16,16 @@ import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { type Store, overStoredRows } from "./split.ts"
 import { type EqualityRules, equalTerm, hasEqualValues } from "../rewrite/equal-terms.ts"
 
-interface Stages extends Pick<Definition, "semantics">, EqualityRules {
+interface Stages extends EqualityRules {
   readonly store: Store
 }
 
 /** Returns the window itself if it is ready to be laid out. Throws InvalidRequestError. */
 export function withKeyTerms(written: Window, stages: Stages): Block {
-  const { semantics, store } = stages
+  const { store } = stages
   const { ranking, qualify } = written
-  const isPlain = ranking.nulls === undefined && rankLimit(qualify, ranking.function, semantics).limit !== undefined
-  if (ranking.nulls === "wrapped" || (isPlain && semantics === "cql")) return written
+  if (ranking.isWrapped === true) return written
+  const isPlain = ranking.isGeneral !== true && rankLimit(qualify, ranking.function).limit !== undefined
   const window = written.withRanking(wrapped(ranking, filterOf(written), stages))
   const source = sourceOf(window)
   if (source instanceof Aggregate || source instanceof Window) return overStoredBlock(window, source, store)
@@ -57,7 +55,7 @@ function wrapped(ranking: Ranking, input: Filter, rules: EqualityRules): Ranking
     ...ranking,
     partitionBy: isLong && keys.length > 0 ? [packed(keys)] : keys,
     orderBy: runs.map((run) => ({ ...(run[0] as SortKey), expression: packed(run.map((key) => key.expression)) })),
-    nulls: "wrapped",
+    isWrapped: true,
   }
 }
 

@@ -12,17 +12,17 @@ export class Aggregate implements Operator {
   /** The names of the outputs that are terms of GROUP BY. */
   readonly groupBy: readonly string[]
   readonly having: readonly Term[]
-  /** Whether nulls form groups. Otherwise a row with a null term is left out. */
-  readonly keepsNulls: boolean
+  /** Set until placement has wrapped the terms (rewrite/null-keys.ts). A stored key leaves out a row with a null term. */
+  readonly needsNullGroups: boolean
 
   constructor(
     input: Operator,
     outputs: readonly Output[],
     groupBy: readonly string[],
     having: readonly Term[],
-    keepsNulls = false,
+    needsNullGroups = false,
   ) {
-    this.keepsNulls = keepsNulls
+    this.needsNullGroups = needsNullGroups
     this.inputs = [input]
     this.outputs = outputs
     this.groupBy = groupBy
@@ -51,11 +51,11 @@ export class Aggregate implements Operator {
 
   over([input]: readonly [Operator], replace: Replace): Aggregate {
     const outputs = replacedOutputs(this.outputs, replace)
-    return new Aggregate(input, outputs, this.groupBy, replacedTerms(this.having, replace), this.keepsNulls)
+    return new Aggregate(input, outputs, this.groupBy, replacedTerms(this.having, replace), this.needsNullGroups)
   }
 
   selecting(outputs: readonly Output[]): Aggregate {
-    return new Aggregate(this.inputs[0], outputs, this.groupBy, this.having, this.keepsNulls)
+    return new Aggregate(this.inputs[0], outputs, this.groupBy, this.having, this.needsNullGroups)
   }
 
   describe(print: Print): string {

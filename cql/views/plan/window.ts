@@ -9,11 +9,10 @@ export interface Ranking extends Over {
   readonly function: RankingFunction
   /** Set in a decoded top-N view, whose first condition states it too. */
   readonly limit?: number
-  /**
-   * "kept" if rows with a null in a term are kept under either semantics, and "wrapped" once placement has made the terms
-   * keys that cannot be null.
-   */
-  readonly nulls?: "kept" | "wrapped"
+  /** Set unless the SELECT has only one ranking function, in a direct definition. Over a union, it then needs a stage. */
+  readonly isGeneral?: true
+  /** Set once placement has made the terms keys that cannot be null. */
+  readonly isWrapped?: true
 }
 
 /**

@@ -7,7 +7,6 @@ const MAX_NAMES = 2000
 
 /** What the steps that resolve and lower one definition share. Methods throw InvalidRequestError. */
 export class Context {
-  readonly isSql: boolean
   /** See resolve/direct.ts. */
   readonly isDirect: boolean
   readonly warnings = new Set<string>()
@@ -18,9 +17,8 @@ export class Context {
   #names = 0
   #length = 0
 
-  constructor(isSql: boolean, isDirect: boolean) {
+  constructor(isDirect: boolean) {
     this.isDirect = isDirect
-    this.isSql = isSql
   }
 
   /** Returns a new name for a table or column. */

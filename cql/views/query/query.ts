@@ -5,8 +5,8 @@
 // them among the key columns of stored subqueries. Over a join, such a name may lack its alias.
 //
 // Invariant: no table has the alias of a table of an enclosing query that it can refer to.
-import type { TableId, ViewDescriptor, ViewSemantics } from "../../../data/schema/schema.ts"
-import type { RankingClauses, Star, UnnestClause } from "../../language/ast-view-query.ts"
+import type { TableId, ViewDescriptor } from "../../../data/schema/schema.ts"
+import type { RankingClauses, UnnestClause } from "../../language/ast-view-query.ts"
 import type { TableName } from "../../language/ast-dml.ts"
 import type { Constant, FunctionNode, Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
@@ -19,7 +19,7 @@ import { isNative } from "../../functions/registry.ts"
 export type Query = Select | UnionAll
 
 export interface Select {
-  readonly columns: readonly Selected[]
+  readonly columns: readonly Output[]
   /** Without sources, the SELECT reads one row. */
   readonly from: readonly Source[]
   readonly where: readonly Selectable[]
@@ -28,14 +28,8 @@ export interface Select {
   readonly ranking: RankingClauses
   /** What the user wrote for each condition, until the SELECT is rewritten (see `Term`). */
   readonly spellings?: Readonly<Record<"where" | "having", readonly (string | undefined)[]>>
-  /** Set if the binder decides the columns that are `isStarred` (bind/cql-star.ts). */
-  readonly cqlStar?: Star
   /** Set if a direct definition selects other columns beside `*`. Its added key columns then ignore the table's alias. */
   readonly hasStarAndMore?: true
-}
-
-export interface Selected extends Output {
-  readonly isStarred?: true
 }
 
 export interface UnionAll {
@@ -90,7 +84,7 @@ export interface PreviewRules {
   /** Collects the literals 'now' that have been evaluated, for the statement's `BindVariables`. */
   readonly compileTimes: Constant[]
   /** Returns the query to compile. `names` are those of its columns, which may repeat. */
-  rewrite(resolved: Query, names: readonly string[], semantics: ViewSemantics): Query
+  rewrite(resolved: Query, names: readonly string[]): Query
 }
 
 export type Subquery = SubqueryNode<Query>

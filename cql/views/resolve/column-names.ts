@@ -1,5 +1,5 @@
-// Names the columns that have no alias. Under 'sql' they follow PostgreSQL: `sum(total)` is `sum`, and `at::date` is `at`.
-// Otherwise the name is made of the words of the expression.
+// Names the columns that have no alias. They follow PostgreSQL: `sum(total)` is `sum`, and `at::date` is `at`.
+// A name that would repeat is instead made of the words of the expression.
 import type { Selector } from "../../language/ast-dml.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { SelectQuery } from "../../language/ast-view-query.ts"
@@ -22,10 +22,10 @@ export function namedSelectors(
   level: Level,
   starred: readonly Output[],
   use: Use,
-  { isSql, isDirect }: Context,
+  { isDirect }: Context,
 ): Selector[] {
   const isLater = isDirect && (use.branch ?? 0) > 0
-  const selectors = isSql && !isLater ? withSqlNames(selectorsOf(query), starred) : selectorsOf(query)
+  const selectors = isLater ? selectorsOf(query) : withSqlNames(selectorsOf(query), starred)
   const isSpelled = isDirect && isNamedAsWritten(query, level, use)
   const taken = new Set(selectors.flatMap(({ alias }) => alias ?? []))
   return selectors.map(({ selectable, alias, text: written }) => {

@@ -1,12 +1,10 @@
 // A definition is DIRECT if the operators of the plan can express it as it is written, so that it needs no lowering.
 // Existing programs rely on how such definitions differ from the others:
 //
-// - Under 'cql', they leave out the rows with a null key, and `*` follows bind/cql-star.ts.
 // - Their default column names come from the user's spelling (column-names.ts).
 // - They can name the key columns that a subquery or a view does not select.
 //
 // INVARIANT: a definition that a release accepted never changes sides.
-import type { ViewSemantics } from "../../../data/schema/schema.ts"
 import type { FromItem, JoinItem, SelectQuery, ViewQuery } from "../../language/ast-view-query.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { joinsOf, leavesOf, queriesIn, selectorsOf, starsOf, subqueriesOf } from "../../language/query-tree.ts"
@@ -17,11 +15,11 @@ import { usesWindow } from "../plan/window.ts"
 import { isRow } from "../query/query.ts"
 import { hasGroupingSets } from "./grouping-sets.ts"
 
-export function isDirect(definition: ViewQuery, semantics: ViewSemantics): boolean {
+export function isDirect(definition: ViewQuery): boolean {
   return queriesIn(definition).every((query) => {
     if ("rows" in query) return false
     if ("branches" in query) return query.setOperator === "union all" && !query.branches.some(hasStarAndMore)
-    return hasDirectFrom(query) && hasDirectClauses(query, semantics) && hasDirectStar(query, semantics)
+    return hasDirectFrom(query) && hasDirectClauses(query) && hasDirectStar(query)
   })
 }
 
@@ -66,21 +64,19 @@ function isPlain(item: FromItem): boolean {
   return item.columnNames === undefined && (item.form === "table" || (item.form === "query" && item.isLateral !== true))
 }
 
-function hasDirectClauses(query: SelectQuery, semantics: ViewSemantics): boolean {
+function hasDirectClauses(query: SelectQuery): boolean {
   const { groupBy, isDistinct, limit, orderBy } = query
   const nodes = selectorsOf(query).map(({ selectable }) => selectable)
   if (subqueriesOf(query).length > 0 || nodes.flatMap(nodesIn).some(isSetCall) || hasGroupingSets(query)) return false
-  if ((semantics === "sql" && groupBy.some(isRow)) || (limit !== undefined && orderBy === undefined)) return false
+  if (groupBy.some(isRow) || (limit !== undefined && orderBy === undefined)) return false
   return isDistinct !== true || !(nodes.length === 0 || hasGroups(query) || nodes.some(usesWindow))
 }
 
-function hasDirectStar(query: SelectQuery, semantics: ViewSemantics): boolean {
+function hasDirectStar(query: SelectQuery): boolean {
   const { from, selectors, isDistinct, orderBy = [], groupBy } = query
   const [star] = starsOf(query)
   if (star === undefined) return true
   const isSortedByPosition = orderBy.some(({ expression }) => expression.kind === "constant")
-  if (semantics === "cql")
-    return !(selectors.length === 1 && from?.form === "query" && "branches" in from.query && isSortedByPosition)
   const isOfJoin = from?.form === "join" && from.right.form !== "call" && star.starOf === null
   return !(isSortedByPosition || isDistinct === true || groupBy.length > 0 || selectors[0] !== star || isOfJoin)
 }

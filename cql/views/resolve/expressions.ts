@@ -26,25 +26,19 @@ import { arrayOfOne } from "../../language/parse-arrays.ts"
 import { withArrayConcatenations } from "./arrays.ts"
 import { nodesIn, inPlaceOf } from "../../terms/expression-tree.ts"
 
-export interface Aliases {
-  readonly find: (name: string) => Selectable | undefined
-  /** Whether they precede columns, except within aggregates. */
-  readonly arePreferred?: boolean
-}
-
-const NO_ALIASES: Aliases = { find: () => undefined }
+type FindAlias = (name: string) => Selectable | undefined
 
 /** An alias is replaced with the very node that it names. Throws InvalidRequestError. */
 export function resolveExpression(
   written: Selectable,
   scope: Scope,
   resolver: Resolver,
-  aliases = NO_ALIASES,
+  findAlias: FindAlias = () => undefined,
 ): Selectable {
   const { context, catalog } = resolver
   let length = 0
   const aliased = (name: string): Selectable | undefined => {
-    const node = aliases.find(name)
+    const node = findAlias(name)
     if (node === undefined) return undefined
     // Each alias can multiply the size of an expression.
     if (hasSubquery(node)) context.measure(node)
@@ -52,20 +46,15 @@ export function resolveExpression(
     if (plain.kind !== "column") checkExpressionLength((length += catalog.expansions.add(plain)))
     return node
   }
-  const resolved = (root: Selectable, prefersAliases: boolean): Selectable =>
+  const resolved = (root: Selectable): Selectable =>
     replaceOwn(root, (node) => {
-      if (prefersAliases && isAggregateCall(node)) return resolved(node, false)
-      if (node.kind === "subquery") return subqueryOf(node, scope, resolver, (part) => resolved(part, prefersAliases))
+      if (node.kind === "subquery") return subqueryOf(node, scope, resolver, resolved)
       const array = arrayOfOne(node)
-      if (array !== node && (columnIn(scope, "array") ?? aliases.find("array")) === undefined)
-        return resolved(array, prefersAliases)
-      if (node.kind === "field") return qualified(node, scope, resolver, aliases)
-      if (node.kind !== "column")
-        return withWholeRows(node, scope, resolver, aliases.find, (part) => resolved(part, prefersAliases))
-      const preferred = prefersAliases ? aliased(node.name) : undefined
-      const column = preferred ? undefined : columnIn(scope, node.name)
+      if (array !== node && (columnIn(scope, "array") ?? findAlias("array")) === undefined) return resolved(array)
+      if (node.kind === "field") return qualified(node, scope, resolver, findAlias)
+      if (node.kind !== "column") return withWholeRows(node, scope, resolver, findAlias, resolved)
+      const column = columnIn(scope, node.name)
       return (
-        preferred ??
         (column && { ...column.node }) ??
         aliased(node.name) ??
         scalarIn(scope, node.name) ??
@@ -73,13 +62,13 @@ export function resolveExpression(
         open(node, scope, resolver)
       )
     })
-  const node = resolved(written, aliases.arePreferred === true)
+  const node = resolved(written)
   if (length > 0) checkTreeDepth(node)
   if (scope.length > 1 && hasOwn(node, (each) => isOuterAggregate(each, scope[0] as Level)))
     throw new InvalidRequestError(
       `Materialized views cannot have an aggregate of only the outer query's columns in a subquery${atPosition(nodesIn(written).find(isAggregateCall) ?? written)}: group the outer query in FROM or WITH, and use the aggregate's alias`,
     )
-  return context.isSql ? withArrayConcatenations(node, context.arrays) : node
+  return withArrayConcatenations(node, context.arrays)
 }
 
 /** Returns null for the field of a value. */
@@ -87,7 +76,7 @@ function qualified(
   node: Extract<Selectable, { kind: "field" }>,
   scope: Scope,
   { context }: Resolver,
-  aliases: Aliases,
+  findAlias: FindAlias,
 ): Selectable | null {
   if (node.operand.kind !== "column") return null
   const { name } = node.operand
@@ -104,7 +93,7 @@ function qualified(
     return withSpanOf(node.operand, reference(range.alias, node.field))
   }
   const mayBeOpen = context.isDirect && scope[0]?.aliases.length === 1
-  if (range === undefined && (mayBeOpen || (columnIn(scope, name) ?? aliases.find(name)) !== undefined)) return null
+  if (range === undefined && (mayBeOpen || (columnIn(scope, name) ?? findAlias(name)) !== undefined)) return null
   throw new InvalidRequestError(`Undefined column name ${fullNameOf(name, node.field)}`, node.operand)
 }
 

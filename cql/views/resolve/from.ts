@@ -119,7 +119,7 @@ export class From {
       table: item.table,
       key: view === null ? key : null,
       multiCell,
-      ...(scan.table.semantics === "sql" && hasEqualRowKeys(scan.table) && { hasEqualKeys: true as const }),
+      ...(hasEqualRowKeys(scan.table) && { hasEqualKeys: true as const }),
       ...(view?.order && { order: view.order }),
     }
     const range = { alias, presence: (): Selectable => reference(alias, key[0] as string), isTable: true }
@@ -215,7 +215,7 @@ export class From {
     const names = hasOrdinality && columnNames.length === 1 ? [...columnNames, "ordinality"] : columnNames
     const argument = resolveExpression(right.arguments[0] as Selectable, [left.level, ...this.#outer], this.#resolver)
     const isTaken = left.level.columns.some(({ name }) => names.includes(name))
-    if (!this.#resolver.hasCqlStars && (isTaken || referencesOf(argument).length === 0)) return null
+    if (isTaken || referencesOf(argument).length === 0) return null
     const added = names.map((name) => ({ name, node: reference(source.alias, name) }))
     const range = {
       alias: source.alias,

@@ -1,4 +1,4 @@
-// Writes the query that DESCRIBE prints for a view with stages, or under 'sql'. It is the user's text, with the columns
+// Writes the query that DESCRIBE prints for an extended view. It is the user's text, with the columns
 // listed wherever it depends on those of a table: the view does not gain the columns that its tables gain, and DESCRIBE
 // prints a table's columns in another order than CREATE TABLE had.
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
@@ -52,17 +52,9 @@ export class QueryText {
     else this.#canListStars &&= items.every(({ form }) => form !== "table")
   }
 
-  /** Corrects the columns of a star that `noteStar` has listed. */
-  relist(star: Star, ids: readonly string[], isJoin: boolean): void {
-    const texts = isJoin ? ids : ids.map(selectorText)
-    const span = spanOf(star)
-    if (span !== undefined && this.#stars.has(span)) this.#stars.set(span, texts.join(", "))
-  }
-
-  /** Lists the columns in place of each star or, if that text fails the test, in a subquery around each table. */
-  written(keepsMeaning: (text: string) => boolean): string {
-    const text = this.#edited(this.#stars)
-    return this.#canListStars && (this.#stars.size === 0 || keepsMeaning(text)) ? text : this.#edited(this.#tables)
+  /** Lists the columns in place of each star or, if their names would repeat, in a subquery around each table. */
+  written(): string {
+    return this.#edited(this.#canListStars ? this.#stars : this.#tables)
   }
 
   #edited(edits: Edits): string {

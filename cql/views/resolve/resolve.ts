@@ -1,12 +1,10 @@
 // The first pass: turns the syntax tree of a definition into a Query (query/query.ts). Only this folder interprets names,
 // aliases, positions and `*`. Each SELECT is flattened as soon as it is resolved (lower/flatten.ts).
 import { declaredColumns } from "../../../data/schema/declared-columns.ts"
-import type { ViewSemantics } from "../../../data/schema/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { SetOperation, ValuesQuery, ViewQuery } from "../../language/ast-view-query.ts"
-import { parseStored } from "../../language/parse.ts"
-import { selectsIn, starsOf, tablesIn } from "../../language/query-tree.ts"
+import { tablesIn } from "../../language/query-tree.ts"
 import { atPosition } from "../../language/source-spans.ts"
 import { type Key, withKeyNames } from "../bind/key.ts"
 import { twoColumns } from "../bind/select.ts"
@@ -28,20 +26,13 @@ export class DefinitionResolver implements Resolver {
   readonly catalog: Catalog
   readonly context: Context
   readonly text: QueryText
-  readonly hasCqlStars: boolean
   readonly #statement: CreateViewStatement
 
-  constructor(statement: CreateViewStatement, semantics: ViewSemantics, catalog: Catalog) {
-    const { query, columnNames } = statement
+  constructor(statement: CreateViewStatement, catalog: Catalog) {
     this.#statement = statement
     this.catalog = catalog
-    this.context = new Context(semantics === "sql", catalog.preview?.isSelect !== true && isDirect(query, semantics))
+    this.context = new Context(catalog.preview?.isSelect !== true && isDirect(statement.query))
     this.text = new QueryText(statement)
-    const countsColumns = (each: ViewQuery): boolean =>
-      "branches" in each ? each.branches.some(countsColumns) : "from" in each && starsOf(each).length > 0
-    const needsExactStars =
-      selectsIn(query).some((each) => starsOf(each).length > 1) || (columnNames !== undefined && countsColumns(query))
-    this.hasCqlStars = semantics === "cql" && this.context.isDirect && !needsExactStars
   }
 
   definition(): { query: Query; key: Key } {
@@ -59,19 +50,13 @@ export class DefinitionResolver implements Resolver {
     const { preview } = this.catalog
     if (repeated !== undefined && (isListed || preview === undefined)) throw twoColumns(view.name, repeated)
     const rows = isListed ? withColumnNames(resolved.rows, names) : resolved.rows
-    const query = preview?.rewrite(rows, names, this.context.isSql ? "sql" : "cql") ?? rows
+    const query = preview?.rewrite(rows, names) ?? rows
     return { query, key: withKeyNames(this.#statement, (name) => this.#keyName(name, { ...resolved, names })) }
   }
 
-  /** Returns the text from which the view can be created again. REQUIRES: the query has been bound. */
+  /** Returns the text from which the view can be created again. REQUIRES: the query has been resolved. */
   queryText(): string {
-    if (this.catalog.preview !== undefined) return this.#statement.queryText
-    const { isSql, isDirect: wasDirect } = this.context
-    return this.text.written((text) => {
-      if (isSql || wasDirect) return true
-      // Without its stars, the definition might leave out the rows with a null key.
-      return !isDirect((parseStored(`CREATE MATERIALIZED VIEW v AS ${text}`) as CreateViewStatement).query, "cql")
-    })
+    return this.catalog.preview === undefined ? this.text.written() : this.#statement.queryText
   }
 
   resolve(query: ViewQuery, outer: Scope, use: Use): Resolved {
@@ -81,7 +66,7 @@ export class DefinitionResolver implements Resolver {
 
   columnsOf(scan: Scan, isPositional: boolean): readonly string[] {
     const view = this.catalog.viewOf(scan)
-    if (view !== null || !isPositional || !this.context.isSql) return view?.listed ?? scan.names
+    if (view !== null || !isPositional) return view?.listed ?? scan.names
     // Two tables with the same columns must agree on their order, although only one of them may have recorded it.
     const unknown = [scan, ...tablesIn(this.#statement.query).map(({ name }) => this.catalog.named(name))].find(
       (each) =>
@@ -132,9 +117,7 @@ export class DefinitionResolver implements Resolver {
         `Undefined column name ${written}: the table in FROM is called ${[...level.ranges.keys()].join(" or ")}`,
       )
     const node = range && (findColumn(range.columns, column)?.node ?? reference(range.alias, column))
-    const at = selected.findIndex(
-      (each) => node !== undefined && each.isStarred !== true && keyOf(each.node) === keyOf(node),
-    )
+    const at = selected.findIndex((each) => node !== undefined && keyOf(each.node) === keyOf(node))
     const isOfJoin = range === undefined ? tablesIn(this.#statement.query).length > 1 : level.aliases.length > 1
     return names[at] ?? (isOfJoin ? written : column)
   }

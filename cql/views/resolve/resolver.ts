@@ -2,9 +2,10 @@
 import type { ViewDescriptor } from "../../../data/schema/schema.ts"
 import type { ViewQuery } from "../../language/ast-view-query.ts"
 import type { Expansions } from "../limits.ts"
+import type { Output } from "../plan/operator.ts"
 import type { Scan } from "../plan/scan.ts"
 import type { Context } from "../query/context.ts"
-import type { PreviewRules, Query, Selected } from "../query/query.ts"
+import type { PreviewRules, Query } from "../query/query.ts"
 import type { QueryText } from "./query-text.ts"
 import type { Level, Scope } from "./scope.ts"
 
@@ -21,8 +22,6 @@ export interface Resolver {
   readonly catalog: Catalog
   readonly context: Context
   readonly text: QueryText
-  /** Whether `*` follows bind/cql-star.ts. */
-  readonly hasCqlStars: boolean
   /** Returns the columns of a table's `*`. */
   columnsOf(scan: Scan, isPositional: boolean): readonly string[]
   /** Throws InvalidRequestError. */
@@ -46,5 +45,5 @@ export interface Resolved {
   readonly names: readonly string[]
   /** The names of the first FROM, and the select list over them. */
   readonly level: Level
-  readonly selected: readonly Selected[]
+  readonly selected: readonly Output[]
 }

@@ -7,8 +7,9 @@ import { withoutParentheses } from "../../language/conditions.ts"
 import { selectorsOf, starsOf } from "../../language/query-tree.ts"
 import { atPosition } from "../../language/source-spans.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
+import type { Output } from "../plan/operator.ts"
 import { defaultName } from "../plan/selection.ts"
-import { type Query, type Selected, columnsOf, hasOwn, isAggregateCall, keyOf } from "../query/query.ts"
+import { type Query, columnsOf, hasOwn, isAggregateCall, keyOf } from "../query/query.ts"
 import { namedSelectors, sqlNameOf } from "./column-names.ts"
 import { hasGroups } from "./direct.ts"
 import { resolveExpression } from "./expressions.ts"
@@ -28,7 +29,7 @@ const MAX_FORWARD_ALIASES = 8
 
 /** Methods throw InvalidRequestError. */
 export class SelectList {
-  readonly columns: readonly Selected[]
+  readonly columns: readonly Output[]
   /** The names that the user sees, which may repeat. */
   readonly names: readonly string[]
   readonly #scope: Scope
@@ -57,7 +58,7 @@ export class SelectList {
       const name = defaultName(unqualified(written, level))
       if (!this.#entries.has(name) && written.kind !== "constant") this.#declare({ name, written })
     }
-    const columns = query.selectors.flatMap((each): Selected[] => {
+    const columns = query.selectors.flatMap((each): Output[] => {
       if ("starOf" in each) return stars.get(each) ?? []
       const { entry, text } = entries.get(each) as { entry: Entry; text: string }
       const node = this.#nodeOf(entry) as Selectable
@@ -71,11 +72,11 @@ export class SelectList {
         `Materialized views cannot have an empty select list${atPosition(query)}: select a constant`,
       )
     this.names = columns.map(({ name }) => name)
-    this.columns = resolver.hasCqlStars && stars.size > 0 ? columns : withUniqueNames(columns, use.branch !== undefined)
+    this.columns = withUniqueNames(columns, use.branch !== undefined)
   }
 
-  expression(written: Selectable, prefersAliases = false): Selectable {
-    return resolveExpression(written, this.#scope, this.#resolver, { find: this.#alias, arePreferred: prefersAliases })
+  expression(written: Selectable): Selectable {
+    return resolveExpression(written, this.#scope, this.#resolver, this.#alias)
   }
 
   /** Resolves a term of ORDER BY or DISTINCT ON. */
@@ -90,15 +91,14 @@ export class SelectList {
 
   readonly groupTerm = (term: Selectable): Selectable => {
     if (term.kind !== "column") return this.#atPosition(term, "GROUP BY") ?? this.expression(term)
-    const aliased = this.#resolver.context.isSql && this.#isColumn(term.name) ? undefined : this.#alias(term.name)
+    const aliased = this.#isColumn(term.name) ? undefined : this.#alias(term.name)
     return aliased === undefined || hasOwn(aliased, isAggregateCall) ? this.expression(term) : aliased
   }
 
   readonly #alias = (name: string): Selectable | undefined => {
     const entries = this.#entries.get(name) ?? []
     const [first, ...others] = entries.flatMap((each) => (this.#isGrouped ? this.#nodeOf(each) : each.node) ?? [])
-    if (first === undefined || this.#resolver.hasCqlStars || others.every((each) => keyOf(each) === keyOf(first)))
-      return first
+    if (first === undefined || others.every((each) => keyOf(each) === keyOf(first))) return first
     throw new InvalidRequestError(
       `Name ${name} is ambiguous, because a SELECT has two columns ${name}: give one another name with AS`,
     )
@@ -136,7 +136,7 @@ export class SelectList {
   }
 
   /** Declares and returns the columns of a star. */
-  #starred(star: Star, query: SelectQuery, { isPositional }: Use): Selected[] {
+  #starred(star: Star, query: SelectQuery, { isPositional }: Use): Output[] {
     const level = this.#scope[0] as Level
     const all = star.starOf === null ? level.columns : rangeIn(this.#scope, star.starOf)?.columns
     if (all === undefined)
@@ -150,15 +150,15 @@ export class SelectList {
       this.#declare({ name, node })
     }
     this.#resolver.text.noteStar(star, query, level, columns, isPositional)
-    return columns.map(({ name, node }) => ({ name, node, ...(this.#resolver.hasCqlStars && { isStarred: true }) }))
+    return columns.map(({ name, node }) => ({ name, node }))
   }
 }
 
 /** A column that is selected twice under one name is returned once, unless `keepsAll`. */
-function withUniqueNames(columns: readonly Selected[], keepsAll: boolean): Selected[] {
+function withUniqueNames(columns: readonly Output[], keepsAll: boolean): Output[] {
   const first = new Map(columns.toReversed().map((each) => [each.name, each]))
   return columns.map((each, at) => {
-    const other = first.get(each.name) as Selected
+    const other = first.get(each.name) as Output
     return other === each || (!keepsAll && keyOf(other.node) === keyOf(each.node))
       ? each
       : { name: `${each.name}$column${at}`, node: each.node }

@@ -27,12 +27,11 @@ export function resolveSelect(query: SelectQuery, outer: Scope, use: Use, resolv
   const list = new SelectList(query, [level, ...outer], { ...use, isPositional }, resolver)
   const where = query.where.map((each) => list.expression(conditionOf(each)))
   const sets = hasGroupingSets(query) ? groupingSetsOf(query, list.groupTerm) : null
-  const terms = query.groupBy.flatMap((node) => (context.isSql && isRow(node) ? node.elements : node))
+  const terms = query.groupBy.flatMap((node) => (isRow(node) ? node.elements : node))
   const groupBy = sets === null ? terms.map(list.groupTerm) : [...new Set(sets.flat())]
   const positions = sets && sets.map((set) => set.map((term) => groupBy.indexOf(term)))
-  const having = (query.having ?? []).map((each) => list.expression(havingOf(each), !context.isSql))
+  const having = (query.having ?? []).map((each) => list.expression(havingOf(each)))
   const ranking = rankingOf(query, list, use)
-  const [star] = starsOf(query)
   const select: Select = {
     columns: list.columns,
     from: from.items(),
@@ -40,9 +39,8 @@ export function resolveSelect(query: SelectQuery, outer: Scope, use: Use, resolv
     groupBy,
     having: context.isDirect ? having : having.flatMap(conjunctsOf),
     ranking,
-    ...(context.isDirect && { spellings: spellingsOf(query, level, list, having, context.isSql) }),
+    ...(context.isDirect && { spellings: spellingsOf(query, level, list, having) }),
     ...(context.isDirect && hasStarAndMore(query) && { hasStarAndMore: true }),
-    ...(star && resolver.hasCqlStars && { cqlStar: star }),
   }
   return {
     rows: flattened(select, positions, query.isDistinct === true, context),
@@ -92,7 +90,6 @@ function spellingsOf(
   level: Level,
   list: SelectList,
   having: readonly Selectable[],
-  isSql: boolean,
 ): NonNullable<Select["spellings"]> {
   const isJoin = level.aliases.length > 1
   return {
@@ -101,7 +98,7 @@ function spellingsOf(
       const plain = unqualified(havingOf(each), level)
       if (expressionCql(plain) === expressionCql(havingOf(each))) return each.text
       // Without its qualifier, a name may mean an alias.
-      return !isJoin && keyOf(list.expression(plain, !isSql)) === keyOf(having[at] as Selectable)
+      return !isJoin && keyOf(list.expression(plain)) === keyOf(having[at] as Selectable)
         ? expressionCql(plain)
         : undefined
     }),

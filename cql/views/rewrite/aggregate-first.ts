@@ -141,37 +141,33 @@ class Facts {
     const partial = (named: string, inputs: readonly Selectable[]): Selectable => this.#partial(named, inputs, before)
     const final = (named: string, inputs: Selectable[], more: Selectable[] = []): Selectable =>
       filtered(callNode(named, inputs), [...after, ...more])
-    // Under 'sql', each level of sums widens the type, and a sum of nothing is null.
-    const isSql = this.#join.table.semantics === "sql"
+    // Each level of sums widens the type, and a sum of nothing is null.
     if (name === "count") {
       const total = isOwn
         ? final("sum", [partial(name, args)])
         : final("sum", [partial(name, [])], [sqlNode("isNull", overKeys(args), true)])
-      return isSql ? callNode("coalesce", [asBigint(total), parseExpression("(bigint) 0")]) : total
+      return callNode("coalesce", [asBigint(total), parseExpression("(bigint) 0")])
     }
     if (name.endsWith("_by")) return final(name, [partial(name, args), partial(name.slice(0, 3), args.slice(1))])
     const value = withoutParentheses(args[0] as Selectable)
     const type = typeName(checkedType(value, this.#join.table, []))
     const isExactSum = name === "sum" && EXACT_TYPES.includes(type)
-    if (isOwn && ((isExactSum && !isSql) || EXTREMES.includes(name))) return final(name, [partial(name, args)])
+    if (isOwn && EXTREMES.includes(name)) return final(name, [partial(name, args)])
     if (isOwn)
       return final(`${name}$merge`, [
         partial(`${name}$state`, args),
         parseExpression(`(${type}) ${type === "duration" ? "0s" : 0}`),
       ])
-    // sum(fact * other) is the sum of sum(fact) * other, also where integers wrap, if both use the product's type.
+    // sum(fact * other) is the sum of sum(fact) * other, if both use the product's type.
     const factors = value.kind === "arithmetic" && value.operator === "*" ? [value.left, value.right] : []
     const own = factors.find((node) => this.#isOwn(node))
     const other = own === undefined ? value : (factors.find((node) => node !== own) as Selectable)
     onlyIf(isExactSum && columnsIn(other).length > 0)
-    // A sum of decimals has no negative scale. Moving the point keeps that from adding zeros to the product.
-    const [down, up] = (type === "decimal" && !isSql ? ["1e-100", "1e100"] : ["1", "1"]).map((text) =>
-      parseExpression(`(${type}) ${text}`),
-    ) as [Selectable, Selectable]
-    const fact = own === undefined ? down : times(own, down)
+    const one = parseExpression(`(${type}) 1`)
+    const fact = own === undefined ? one : times(own, one)
     const hasValues = sqlNode(">", [partial("count", [fact]), parseExpression("0")])
-    const total = final(name, [times(times(partial(name, [fact]), up), this.#overKeys(other))], [hasValues])
-    return isSql && ["tinyint", "smallint", "int"].includes(type) ? asBigint(total) : total
+    const total = final(name, [times(times(partial(name, [fact]), one), this.#overKeys(other))], [hasValues])
+    return ["tinyint", "smallint", "int"].includes(type) ? asBigint(total) : total
   }
 
   #partial(name: string, args: readonly Selectable[], conditions: readonly Selectable[]): Selectable {

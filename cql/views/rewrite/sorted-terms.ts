@@ -1,4 +1,4 @@
-// Finds the terms that a key has to hold as sort keys (cql/functions/sql/sort-keys.ts) under 'sql'.
+// Finds the terms that a key has to hold as sort keys (cql/functions/sql/sort-keys.ts).
 import type { CqlType } from "../../../data/types/cql-type.ts"
 import { typeIn } from "../../expressions/computation.ts"
 import { isEvaluationFailure } from "../../expressions/failing-expressions.ts"
@@ -21,7 +21,6 @@ import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import type { Operator, Replace } from "../plan/operator.ts"
 import type { Scan } from "../plan/scan.ts"
-import type { ViewSemantics } from "../../../data/schema/view-descriptor.ts"
 
 const RETURNS_ARGUMENT = /^(?:lag|lead|(?:first|last|nth)_value)$/
 
@@ -55,22 +54,17 @@ export function withJoinedLengths(block: Block): Block {
   return block.over([filterOf(block).over([join.over(join.inputs, replace)], replace)], (node) => node)
 }
 
-/** Returns null under 'cql', and for a mistake, which is reported when the term is emitted. */
+/** Returns null for a mistake, which is reported when the term is emitted. */
 export function sqlTypeOver(node: Selectable, input: Operator): CqlType | null {
-  return typeOver(node, input, "sql")
-}
-
-/** Returns null for a mistake, and if the view has other semantics. */
-export function typeOver(node: Selectable, input: Operator, semantics: ViewSemantics): CqlType | null {
-  if (input instanceof Filter) return typeOver(node, input.inputs[0], semantics)
+  if (input instanceof Filter) return sqlTypeOver(node, input.inputs[0])
   if (isBlock(input)) {
     const nodes = new Map(input.outputs.map((output) => [output.name, output.node]))
     const inner = replaceColumns(node, (name) => asOperand(nodes.get(name) ?? columnNode(name)))
-    return typeOver(withoutWindows(inner), input.inputs[0], semantics)
+    return sqlTypeOver(withoutWindows(inner), input.inputs[0])
   }
   const { table } = input as Scan | Join
   try {
-    return table.semantics === semantics ? typeIn(node, table) : null
+    return typeIn(node, table)
   } catch (error) {
     if (isEvaluationFailure(error)) return null
     throw error
