@@ -53,6 +53,21 @@ test("verify reports each wrong row of each replica once; PRUNE removes the ghos
   expect(session.metric(2, "mismatches_total"), "missing, ghost, stale, hiding").toEqual([1, 2, 1, 0])
 })
 
+test("verify shows a key column that can be null as the view's readers see it", async () => {
+  const session = await ViewSession.start(2, { nodes: 1 }, 1)
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY KEY (a, p)")
+  await session.run("WAIT FOR VIEW k.v")
+  await session.writeBypassingViews("UPDATE k.t SET a = null WHERE p = 1")
+  const { job } = await session.operate("verify", { view: "k.v" })
+  await session.cluster.sleep(5000)
+  const { lines } = await session.operate("progress", { job })
+  const findings = (lines as string[]).map((line) => JSON.parse(line))
+  expect(findings.map(({ mismatch, key }) => `${mismatch} ${JSON.stringify(key)}`).sort()).toEqual([
+    'ghost {"a":1,"p":1}',
+    'missing {"a":null,"p":1}',
+  ])
+})
+
 test("WHERE selects rows by the key of the view or of the base table", async () => {
   const session = await wrongView()
   const cases = {

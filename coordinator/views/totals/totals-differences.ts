@@ -1,9 +1,8 @@
 // Compares totals that a replica has kept with a fresh count of the same rows.
-import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
-import type { ColumnSchema, TableSchema } from "../../../data/schema/schema.ts"
+import type { TableSchema } from "../../../data/schema/schema.ts"
 import { formatToken } from "../../../data/ring/token.ts"
 import type { TokenRange } from "../../../data/ring/topology.ts"
-import { labelledKeyColumns } from "../../../data/entries/view-elements.ts"
+import { keyText } from "../scrub/scrub-finding.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import { type GroupName, type GroupTotals, groupValues } from "./group-totals.ts"
 import { NODE_INTS, branchesOf, bytesOfInts, leavesPerBranch } from "./hash-tree.ts"
@@ -78,11 +77,6 @@ export function differenceText(
   range: TokenRange,
   replica: string,
 ): string {
-  const columns = labelledKeyColumns(view)
-  const values = groupValues(group ?? "").map((value, index) => {
-    const { name, type } = columns[index] as ColumnSchema
-    return `${jsonName(name)}: ${jsonText(type, value)}`
-  })
-  const key = group === null ? "null" : `{${values.join(", ")}}`
+  const key = group === null ? "null" : keyText(view, groupValues(group))
   return `{"mismatch": "${mismatch}", "replica": ${JSON.stringify(replica)}, "key": ${key}, "tokens": "${tokensText(range)}"}`
 }
