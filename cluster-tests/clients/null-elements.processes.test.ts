@@ -6,7 +6,7 @@ import { installPython, pythonText } from "./python.ts"
 
 const VIEWS = {
   plain: "SELECT id, ARRAY[name] AS names, ARRAY[n] AS numbers FROM t WITH semantics = 'sql'",
-  grouped: "SELECT id, array_agg(name) AS names, array_agg(n) AS numbers FROM t GROUP BY id WITH semantics = 'cql'",
+  grouped: "SELECT id, array_agg(name) AS names, array_agg(n) AS numbers FROM t GROUP BY id",
   joined:
     "SELECT a.id, ARRAY[b.name] AS names, ARRAY[b.n] AS numbers FROM t a JOIN t b ON a.id = b.id WITH semantics = 'sql'",
   staged: "SELECT names, numbers FROM grouped UNION ALL SELECT names, numbers FROM plain WITH semantics = 'sql'",

@@ -135,7 +135,7 @@ describe("the worst is still assumed after another restart", () => {
     },
     async "stage-claims"(operated, name) {
       const { cluster, start } = operated
-      await createView(operated, "totals", "v, sum(k) AS total FROM ks.t GROUP BY v")
+      await createView(operated, "totals", "v, sum(k)::int AS total FROM ks.t GROUP BY v")
       await createView(operated, "stored", "v, total FROM ks.totals PRIMARY KEY (v, total)")
       const result = cluster.table("ks", "stored").view!.baseTable
       const highest = (): number => cluster.node(1).parts.stages.of(result)!.claims.of(result).highest

@@ -66,11 +66,11 @@ test("PREVIEW needs SELECT on every table behind the query", async () => {
     await expect(node.ask("u", `PREVIEW ${query}`)).rejects.toThrow("no SELECT permission on <table ks.t>")
 })
 
-test.for(["cql", "sql"])("without UNMASK, PREVIEW can only copy masked columns under '%s'", async (semantics) => {
+test("without UNMASK, PREVIEW can only copy masked columns", async () => {
   const node = await start()
   const preview = (query: string): Promise<string> =>
-    node.ask("u", `PREVIEW ${query} WITH semantics = '${semantics}'`).then(({ rows }) => `rows ${rows.join()}`, String)
-  const uses = semantics === "sql" ? [...USES, ...SQL_USES] : USES
+    node.ask("u", `PREVIEW ${query}`).then(({ rows }) => `rows ${rows.join()}`, String)
+  const uses = [...USES, ...SQL_USES]
   await node.prepareWith("GRANT SELECT ON KEYSPACE ks TO u")
   for (const query of COPIES) expect.soft(await preview(query), query).toMatch(/^rows (?!.*secret)/is)
   for (const query of uses) expect.soft(await preview(query), query).toMatch("has no UNMASK permission")

@@ -149,8 +149,9 @@ function viewOf(
   const keyNames = columns.slice(0, key.length)
   const primaryKey = keyOf(random, keyNames, partitionColumns)
   const filter = random.below(3) === 0 ? condition(random, pick(random, source.filtered)) : null
+  const conditions = [...key.map(({ text }) => `${text} IS NOT NULL`), ...(filter === null ? [] : [filter.text])]
   const selection = selected.map(({ text }, index) => `${text} AS x${index}`).join(", ")
-  const query = `SELECT ${selection} FROM ${source.text}${filter === null ? "" : ` WHERE ${filter.text}`}`
+  const query = `SELECT ${selection} FROM ${source.text} WHERE ${conditions.join(" AND ")}`
   return {
     name,
     columns,
@@ -182,8 +183,9 @@ function expression(random: Random, columns: readonly string[]): Expression {
   if (random.below(3) === 0) return left
   const right = random.below(2) === 0 ? column(pick(random, columns)) : { text: "2", of: () => 2 }
   const [symbol, operate] = pick(random, Object.entries(OPERATIONS))
+  const canBeZero = "/%".includes(symbol) && right.text !== "2"
   return {
-    text: `${left.text} ${symbol} ${right.text}`,
+    text: `${left.text} ${symbol} ${canBeZero ? `nullif(${right.text}, 0)` : right.text}`,
     of: (row) => {
       const value = operate(left.of(row) ?? Number.NaN, right.of(row) ?? Number.NaN)
       return Number.isFinite(value) ? value | 0 : null

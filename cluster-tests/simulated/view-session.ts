@@ -17,7 +17,7 @@ import { operate } from "./members.ts"
 export type Values = Readonly<Record<string, unknown>>
 
 export const NOTHING_FOUND = { state: "done", missing: 0, ghost: 0, stale: 0, hiding: 0, unsettled: 0 }
-export const BY_A = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY KEY (a, p)"
+export const BY_A = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t WHERE a IS NOT NULL PRIMARY KEY (a, p)"
 
 /**
  * Runs a view scrub of k.`name` on all nodes, and resolves with the job's row when it finishes. It is a dry run unless

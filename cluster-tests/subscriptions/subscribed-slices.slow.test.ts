@@ -37,8 +37,9 @@ async function start(factor: number, options: Partial<ClusterOptions> = {}) {
     await (typeof action === "string" ? session.run(action, {}, 2) : action())
     await cluster.sleep(delayMs)
     const runs = reads() - before
+    // A subscription to `*` also has the key columns that a view adds.
     for (const [query, { rows }] of copies)
-      expect(rows, `${query} after ${action}`).toEqual(rowsOf(await session.run(query, {}, 2)))
+      expect(rows, `${query} after ${action}`).toMatchObject(rowsOf(await session.run(query, {}, 2)))
     return runs
   }
   return { session, cluster, follow, runsAfter }

@@ -5,11 +5,10 @@ import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { NOTHING_FOUND, ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { ComputedReader } from "../../coordinator/views/computed/computed-reader.ts"
 
-/** A query, its semantics, and reads besides `SELECT * FROM v`. */
-const VIEWS: readonly (readonly [string, string, ...string[]])[] = [
+/** A query, and reads besides `SELECT * FROM v`. */
+const VIEWS: readonly (readonly [string, ...string[]])[] = [
   [
     "SELECT status, count(*) AS n, avg(amount) AS mean FROM sales GROUP BY status",
-    "sql",
     "* FROM v WHERE status = 'a'",
     "* FROM v WHERE status IN ('a', 'b', 'z')",
     "* FROM v WHERE status IS NULL",
@@ -18,7 +17,6 @@ const VIEWS: readonly (readonly [string, string, ...string[]])[] = [
   ],
   [
     "SELECT shop, status, sum(price) AS total FROM sales WHERE amount > 2 GROUP BY shop, status",
-    "cql",
     "* FROM v WHERE shop = 1 ORDER BY status DESC",
     "* FROM v WHERE shop = 1 AND status IN ('a', 'c')",
     "* FROM v WHERE shop = 2 AND status = 'z'",
@@ -28,57 +26,48 @@ const VIEWS: readonly (readonly [string, string, ...string[]])[] = [
   ],
   [
     "SELECT count(*) AS n, count(*) FILTER (WHERE amount > 4) AS big, stddev(amount) AS spread FROM sales WHERE status IS NULL",
-    "sql",
   ],
-  ["SELECT count(*) AS n, sum(amount) AS total FROM sales WHERE amount > 1000 OR status = 'z'", "sql"],
-  ["SELECT price, count(*) AS n FROM sales GROUP BY price HAVING count(*) > 1", "sql", "* FROM v WHERE price = 1.5"],
-  ["SELECT product, sum(amount) AS spent FROM sales GROUP BY product ORDER BY spent DESC, product LIMIT 3", "sql"],
+  ["SELECT count(*) AS n, sum(amount) AS total FROM sales WHERE amount > 1000 OR status = 'z'"],
+  ["SELECT price, count(*) AS n FROM sales GROUP BY price HAVING count(*) > 1", "* FROM v WHERE price = 1.5"],
+  ["SELECT product, sum(amount) AS spent FROM sales GROUP BY product ORDER BY spent DESC, product LIMIT 3"],
   [
     "SELECT p.category, count(*) AS n, avg(s.amount) AS mean FROM sales s JOIN products p ON s.product = p.id GROUP BY p.category",
-    "sql",
   ],
   [
     "SELECT p.id, p.category, count(s.id) AS n FROM products p LEFT JOIN sales s ON s.product = p.id GROUP BY p.id, p.category",
-    "sql",
     "* FROM v WHERE id = 2",
   ],
-  ["SELECT shop, status, count(*) AS n FROM sales GROUP BY ROLLUP (shop, status)", "sql"],
-  ["SELECT tag, count(*) AS n FROM sales, UNNEST(tags) AS tag GROUP BY tag", "sql"],
+  ["SELECT shop, status, count(*) AS n FROM sales GROUP BY ROLLUP (shop, status)"],
+  ["SELECT tag, count(*) AS n FROM sales, UNNEST(tags) AS tag GROUP BY tag"],
   [
     "SELECT shop, sum(10 / amount) AS parts FROM sales GROUP BY shop",
-    "sql",
     "* FROM v WHERE shop = 0",
     "* FROM v WHERE shop = 1",
     "shop FROM v",
   ],
-  ["SELECT shop, count(*) AS n, sum(10 / amount) AS parts FROM sales GROUP BY shop", "cql"],
+  ["SELECT shop, count(*) AS n, sum(10 / nullif(amount, 0)) AS parts FROM sales GROUP BY shop"],
   [
     "SELECT shop, count(*) AS n, sum(10 / amount) AS parts FROM sales GROUP BY shop HAVING sum(amount) > 12",
-    "sql",
     "n FROM v",
   ],
   [
     "SELECT shop, count(*) AS n FROM sales WHERE 10 / amount > 1 GROUP BY shop",
-    "sql",
     "* FROM v WHERE shop = 1",
     "DISTINCT shop FROM v",
   ],
-  ["SELECT 10 / amount AS part, count(*) AS n FROM sales GROUP BY 10 / amount", "sql", "* FROM v WHERE part = 2"],
-  ["SELECT shop, sum(10 / amount + 1) AS parts FROM sales GROUP BY shop ORDER BY parts DESC, shop LIMIT 2", "sql"],
+  ["SELECT 10 / amount AS part, count(*) AS n FROM sales GROUP BY 10 / amount", "* FROM v WHERE part = 2"],
+  ["SELECT shop, sum(10 / amount + 1) AS parts FROM sales GROUP BY shop ORDER BY parts DESC, shop LIMIT 2"],
   [
     "SELECT p.category, sum(10 / s.amount) AS parts FROM sales s JOIN products p ON s.product = p.id GROUP BY p.category",
-    "sql",
     "* FROM v WHERE category = 'c2'",
   ],
   [
     "SELECT p.id, count(*) AS n, sum(10 / s.amount) AS parts FROM sales s JOIN products p ON s.product = p.id GROUP BY p.id",
-    "sql",
     "n FROM v",
     "* FROM v WHERE id = 1",
   ],
   [
     "SELECT tag, 10 / amount AS part, count(*) AS n FROM sales, UNNEST(tags) AS tag GROUP BY tag, 10 / amount",
-    "sql",
     "* FROM v WHERE tag = 't1'",
   ],
 ]
@@ -133,7 +122,7 @@ async function answer(read: string, view: string): Promise<unknown> {
   }
 }
 
-test.each(VIEWS)("%s", async (query, semantics, ...reads) => {
+test.each(VIEWS)("%s", async (query, ...reads) => {
   const scans = vi.spyOn(ComputedReader.prototype, "read")
   onTestFinished(() => scans.mockRestore())
   const compare = async (): Promise<void> => {
@@ -148,9 +137,7 @@ test.each(VIEWS)("%s", async (query, semantics, ...reads) => {
   await session.run("TRUNCATE k.sales")
   await insert(0, 20)
   for (const form of ["entries", "totals"])
-    await session.run(
-      `CREATE MATERIALIZED VIEW k.with_${form} AS ${query} WITH semantics = '${semantics}' AND aggregation = '${form}'`,
-    )
+    await session.run(`CREATE MATERIALIZED VIEW k.with_${form} AS ${query} WITH aggregation = '${form}'`)
   await compare()
   await insert(20, 30)
   await insert(30, 36, "USING TTL 1")

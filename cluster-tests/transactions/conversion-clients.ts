@@ -142,7 +142,7 @@ export class ConversionClients {
         cluster.client(number).query(text, { consistency, serialConsistency }),
         killed(),
       ])
-      return result && result.rows.map((row) => row.map((cell) => cell?.readIntBE(0, cell.length) ?? NaN))
+      return result && result.rows.map((row) => row.map((cell) => cell?.readInt32BE(cell.length - 4) ?? NaN))
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       this.#lastError = error.message

@@ -14,7 +14,7 @@ const JOIN = "FROM t JOIN g ON g.id = t.a"
 const MEANS = "SELECT a, avg(b) AS m FROM t GROUP BY a"
 const SUMS = "SELECT a, sum(b) AS s, avg(b) AS m FROM t GROUP BY a"
 const SUM = "SELECT sum(b) AS s FROM t WHERE a = 1 GROUP BY a"
-const RATIOS = `SELECT p, b / name AS r ${JOIN}`
+const RATIOS = `SELECT p, b / nullif(name, 0) AS r ${JOIN}`
 
 /** Views that compete for the same queries. */
 const FAMILIES = [
@@ -38,7 +38,7 @@ const FAMILIES = [
     views: [
       RATIOS,
       `SELECT p, b, name ${JOIN}`,
-      `SELECT p, b, name, b / name AS r ${JOIN}`,
+      `SELECT p, b, name, b / nullif(name, 0) AS r ${JOIN}`,
       `SELECT p, b, name, count(*) OVER (PARTITION BY b / name) AS n ${JOIN}`,
       `SELECT p, b, name, rank() OVER (ORDER BY b) AS n ${JOIN}`,
     ],
@@ -56,6 +56,10 @@ function answerOf(...pages: ClientResult[]): string[] {
     page.rows.map((row) => row.map((cell) => cell?.toString("hex") ?? "null").join()),
   )
   return [pages[0]!.metadata!.columns.map(({ name, type }) => `${name} ${typeName(type)}`).join(), ...rows.sort()]
+}
+
+async function servingView(session: ViewSession): Promise<string> {
+  return (await session.run(MEANS, ONE)).metadata!.columns[0]!.table
 }
 
 /** Returns a check of the query's present answer: by its text, by its prepared id, and from its second page on. */
@@ -95,7 +99,7 @@ forSeeds("adding a view changes no settled answer", { all: 40, sample: [1, 2] },
     const view = pick(random, history.length === 0 ? views.slice(0, 3) : views)
     const option = pick(random, ["ENABLE", "ENABLE", "DISABLE"])
     for (const text of [
-      `CREATE MATERIALIZED VIEW ${name} ${refresh} ${option} QUERY REWRITE AS ${view} ${pick(random, ["", SQL])}`,
+      `CREATE MATERIALIZED VIEW ${name} ${refresh} ${option} QUERY REWRITE AS ${view}`,
       `WAIT FOR VIEW ${name}`,
       ...(option === "DISABLE" ? [`ALTER MATERIALIZED VIEW ${name} ENABLE QUERY REWRITE`] : []),
     ]) {
@@ -156,23 +160,22 @@ test("a view keeps its place until its option is switched off, and DESCRIBE keep
       await session.run(step)
       expect(await answer(), text).toEqual(expected)
     }
-  await expect(session.run(MEANS)).rejects.toThrow("k.a is not used: it has other semantics than z")
+  expect(await servingView(session)).toBe("z")
   expect((await session.rows("DESCRIBE KEYSPACE k")).map(({ name }) => name).join()).toBe("k,g,t,z,b,a")
   for (const verb of ["DISABLE", "ENABLE"]) await session.run(`ALTER MATERIALIZED VIEW z ${verb} QUERY REWRITE`)
-  expect((await answer())[0]).toBe("a int,m int")
+  expect(await servingView(session)).toBe("a")
 })
 
 test("views without a recorded order are preferred by ON COMMIT and by name, and before all others", async () => {
   const session = await start()
-  const types = async (): Promise<unknown> => answerOf(await session.run(MEANS, ONE))[0]
   await create(session, `${MEANS} ${SQL}`, "", "w")
   await create(session, MEANS)
   await forgetOrder(session)
   await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "a")
   await create(session, SUMS)
-  expect(await types()).toBe("a int,m int")
+  expect(await servingView(session)).toBe("v")
   await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "w")
-  expect(await types()).toBe("a int,m decimal")
+  expect(await servingView(session)).toBe("w")
 })
 
 test.each([

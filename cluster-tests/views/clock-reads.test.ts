@@ -5,7 +5,7 @@ import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 
 const DAY_MS = 86_400_000
 
-async function start(semantics: string): Promise<Session> {
+async function start(): Promise<Session> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const session = new Session(cluster)
   const tomorrow = Math.floor(cluster.simulation.clock.nowMicros() / 1000) + DAY_MS
@@ -13,8 +13,8 @@ async function start(semantics: string): Promise<Session> {
     session.run([
       CREATE_KEYSPACE,
       "CREATE TABLE t (id int PRIMARY KEY, at timestamp, u timeuuid)",
-      `CREATE MATERIALIZED VIEW v AS SELECT id + 1 AS n, at, u FROM t WITH semantics = '${semantics}'`,
-      `CREATE MATERIALIZED VIEW daily AS SELECT at::date AS day, max(at) AS last FROM t GROUP BY day WITH semantics = '${semantics}'`,
+      "CREATE MATERIALIZED VIEW v AS SELECT id + 1 AS n, at, u FROM t",
+      "CREATE MATERIALIZED VIEW daily AS SELECT at::date AS day, max(at) AS last FROM t GROUP BY day",
       `INSERT INTO t (id, at, u) VALUES (1, ${tomorrow}, min_timeuuid(${tomorrow}))`,
       "WAIT FOR VIEW daily",
     ]),
@@ -38,8 +38,8 @@ const QUERIES = [
   "daily WHERE last < now()",
 ]
 
-test.for(["sql", "cql"])("each execution of a read has its own time under '%s'", async (semantics) => {
-  const session = await start(semantics)
+test("each execution of a read has its own time", async () => {
+  const session = await start()
   const { cluster } = session
   for (const count of [0, 1]) {
     for (const query of QUERIES) {
@@ -52,13 +52,11 @@ test.for(["sql", "cql"])("each execution of a read has its own time under '%s'",
   }
 })
 
-test.for(["sql", "cql"])("a date selects a slice of timestamps under '%s'", async (semantics) => {
-  const session = await start(semantics)
+test("a date selects a slice of timestamps", async () => {
+  const session = await start()
   const { cluster } = session
   const query = "SELECT id % 2 AS odd, date_trunc('minute', at) AS minute, count(*) FROM t GROUP BY odd, minute"
-  await cluster.wait(
-    session.run([`CREATE MATERIALIZED VIEW m AS ${query} WITH semantics = '${semantics}'`, "WAIT FOR VIEW m"]),
-  )
+  await cluster.wait(session.run([`CREATE MATERIALIZED VIEW m AS ${query}`, "WAIT FOR VIEW m"]))
   for (const [date, count] of [
     ["current_date", 1],
     ["current_date + 1d", 1],
@@ -71,7 +69,7 @@ test.for(["sql", "cql"])("a date selects a slice of timestamps under '%s'", asyn
 })
 
 test("now() stays a timeuuid where that is valid, and tables keep CQL's rules", async () => {
-  const session = await start("sql")
+  const session = await start()
   const sizes = async (text: string): Promise<unknown> =>
     (await session.cluster.wait(session.send(text))).rows[0]?.map((value) => value?.length)
   expect(await sizes("SELECT now() FROM v")).toEqual([16])

@@ -114,10 +114,6 @@ test("a later view with query_rewrite serves the query if it can, and never chan
     return { rows, table: reads.mock.calls[0][0].table.name }
   }
   const computed = await read()
-  await session.run(`CREATE MATERIALIZED VIEW k.other ENABLE QUERY REWRITE AS ${query} WITH semantics = 'cql'`)
-  await session.run("WAIT FOR VIEW k.other")
-  expect(await read()).toEqual(computed)
-  await session.run("DROP MATERIALIZED VIEW k.other")
   await session.run(`CREATE MATERIALIZED VIEW k.same ENABLE QUERY REWRITE AS ${query} ${SQL}`)
   expect((await read()).rows).toEqual(computed.rows)
   await session.run("WAIT FOR VIEW k.same")
@@ -186,12 +182,12 @@ test("a marker has the type of a union, whatever the types of its branches", asy
 })
 
 test.for([
-  ["sql", "cql", "SELECT a, avg(n) AS x FROM k.v GROUP BY a", []],
-  ["sql", "sql", "SELECT a, count(*) AS c, now() AS at FROM k.v GROUP BY a", []],
-  ["sql", "sql", "SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a LIMIT ?", [int(1), int(5)]],
-  ["cql", "cql", "SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a", [null]],
-])("a later '%s' view leaves a query on a '%s' view as it is: %s", async ([later, own, text, values]) => {
-  const { session, prepare } = await start(`AS SELECT p, a, b AS n FROM t WITH semantics = '${own}'`)
+  ["SELECT a, avg(n) AS x FROM k.v GROUP BY a", []],
+  ["SELECT a, count(*) AS c, now() AS at FROM k.v GROUP BY a", []],
+  ["SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a LIMIT ?", [int(1), int(5)]],
+  ["SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a", [null]],
+])("a later view leaves a query on a view as it is: %s", async ([text, values]) => {
+  const { session, prepare } = await start("AS SELECT p, a, b AS n FROM t")
   const columns = (all) => all.map(({ name, type }) => `${name} ${typeName(type)}`)
   const describe = async () => {
     const { bindVariables, resultMetadata } = await prepare(text)
@@ -203,7 +199,7 @@ test.for([
   }
   const before = await describe()
   await session.run(`CREATE MATERIALIZED VIEW k.later ENABLE QUERY REWRITE AS
-    SELECT a AS g, count(*) AS c, avg(n) AS x FROM v GROUP BY a WITH semantics = '${later}'`)
+    SELECT a AS g, count(*) AS c, avg(n) AS x FROM v GROUP BY a`)
   await session.run("WAIT FOR VIEW k.later")
   expect(await describe()).toEqual(before)
 })

@@ -4,7 +4,6 @@ import { restoreBackup } from "../../cli/backup/restore-backup.ts"
 import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { rewriteOrderOf } from "../../data/views/rewrite-order.ts"
-import { typeName } from "../../data/types/type-name.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { filesIn, writeFiles } from "../recovery/generated/file-faults.ts"
 import { askParts, commandPorts } from "../simulated/commands.ts"
@@ -14,19 +13,14 @@ import { create, forgetOrder, start } from "./rewrite-session.ts"
 const SQL = "WITH semantics = 'sql'"
 const means = (from: string): string => `SELECT a, avg(b) AS m FROM ${from} GROUP BY a`
 
-async function meanType(session: ViewSession, keyspace: string, from: string): Promise<string> {
-  for (const view of ["s", "z", "a"]) await session.run(`WAIT FOR VIEW ${keyspace}.${view}`)
-  const { metadata } = await session.run(`SELECT x.a, avg(x.b) FROM ${keyspace}.${from} x GROUP BY x.a`, {
-    consistency: CONSISTENCY.one,
-  })
-  return typeName(metadata!.columns[1]!.type)
-}
-
-/** A query on the view s is computed, and keeps the semantics of s. There, only the recorded order shows which is first. */
+/** A query on the view s is computed. There, only the recorded order shows which view is first. */
 async function expectZFirst(session: ViewSession, keyspace: string, from: string): Promise<void> {
-  expect(await meanType(session, keyspace, from)).toBe(from === "t" ? "decimal" : "int")
+  for (const view of ["s", "z", "a"]) await session.run(`WAIT FOR VIEW ${keyspace}.${view}`)
+  const query = `SELECT x.a, avg(x.b) FROM ${keyspace}.${from} x GROUP BY x.a`
+  const { metadata } = await session.run(query, { consistency: CONSISTENCY.one })
   const orderOf = (name: string): number => rewriteOrderOf(session.cluster.table(keyspace, name))
   if (from === "s") expect(orderOf("z")).toBeLessThan(orderOf("a"))
+  else expect(metadata!.columns[0]!.table).toBe("z")
 }
 
 function operatorOf({ cluster }: ViewSession) {
@@ -44,7 +38,7 @@ describe.each([
     const source = await start()
     await source.run("CREATE MATERIALIZED VIEW s AS SELECT * FROM t PRIMARY KEY (b, p)")
     await create(source, `${means(from)} ${SQL}`, isRecorded ? "" : "REFRESH ON COMMIT", "z")
-    await create(source, `${means(from)} WITH semantics = 'cql'`, "", "a")
+    await create(source, means(from), "", "a")
     await source.run("ALTER MATERIALIZED VIEW s ENABLE QUERY REWRITE")
     if (!isRecorded) await forgetOrder(source)
     await expectZFirst(source, "k", from)

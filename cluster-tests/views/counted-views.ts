@@ -26,8 +26,12 @@ export async function startTotals(
 ): Promise<ViewSession> {
   const session = await ViewSession.start(0, { warned: () => undefined, ...options }, Math.min(3, options.nodes ?? 3))
   await writeRows(session, rows, (p) => `INSERT INTO k.t (p, a, b) VALUES (${p}, ${p % groups}, 1)`)
-  await session.run("CREATE MATERIALIZED VIEW k.totals AS SELECT a, sum(b) AS total FROM k.t GROUP BY a")
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT a, total FROM k.totals PRIMARY KEY (a, total)")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.totals AS SELECT a, sum(b) AS total FROM k.t WHERE a IS NOT NULL GROUP BY a",
+  )
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT a, total FROM k.totals WHERE total IS NOT NULL PRIMARY KEY (a, total)",
+  )
   await session.run("WAIT FOR VIEW k.v")
   await session.cluster.sleep(SETTLE_MS)
   return session

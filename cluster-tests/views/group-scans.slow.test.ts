@@ -38,12 +38,13 @@ forSeeds("scans over groups", 3, async (seed, environment) => {
     configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
   })
   const [partitions, isClustered] = [pick(3, 12, 300), pick(true, true, false)]
+  const keyed = isClustered ? "a IS NOT NULL AND b IS NOT NULL" : "a IS NOT NULL"
   const grouping = isClustered ? `a, b WITH CLUSTERING ORDER BY (b ${pick("ASC", "DESC")})` : "a"
   await rowsOf(cluster, `CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
   await rowsOf(cluster, "CREATE TABLE k.t (p int, id int, a int, b int, n int, PRIMARY KEY (p, id))")
   await rowsOf(
     cluster,
-    `CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n) AS total FROM k.t GROUP BY ${grouping}`,
+    `CREATE MATERIALIZED VIEW k.v AS SELECT count(*), coalesce(sum(n), 0) AS total FROM k.t WHERE ${keyed} GROUP BY ${grouping}`,
   )
   await rowsOf(cluster, "WAIT FOR VIEW k.v")
   const write = (ttl: number): string => {

@@ -24,7 +24,10 @@ test.for<[string, string, ...string[]]>([
   [`REFRESH ON COMMIT AS ${DISTINCT.replace("k.w", "k.t")}`, "synchronous"],
   [`REFRESH ON COMMIT AS ${DISTINCT}`, "atomic"],
   [`REFRESH ON COMMIT AS ${MIXED}`, "synchronous", "its table t lacks transactional_mode = 'full'"],
-  ["REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 PRIMARY KEY (a, p, a2)", "atomic"],
+  [
+    "REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 WHERE a IS NOT NULL PRIMARY KEY (a, p, a2)",
+    "atomic",
+  ],
   ["REFRESH ON COMMIT AS SELECT DISTINCT ON (a) a, b FROM k.w ORDER BY a, b", "atomic"],
 ])("%s is %s", async ([definition, guarantee, ...reasons]) => {
   const session = await start()

@@ -58,88 +58,21 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
   [EXISTS, [`${EXISTS} AND b > 3`], [EXISTS.replace("t.a", "g.name"), EXISTS.replace("EXISTS", "NOT EXISTS")]],
 ]
 
-test.each(["sql", "cql"])("under '%s', a view answers exactly the queries whose rows it has", async (semantics) => {
+test("a view answers exactly the queries whose rows it has", async () => {
   const session = await start()
-  const option = `WITH semantics = '${semantics}'`
   for (const [definition, answered, refused] of CASES) {
-    await create(session, `${definition} ${option}`)
+    await create(session, definition)
     for (const query of [definition, ...answered]) {
       const rows = await session.rows(query, ONE).catch((error) => [{ error: String(error) }])
-      // Under 'cql', a preview also shows the key columns of its view.
-      const names = semantics === "cql" ? Object.keys(rows[0] ?? {}) : null
       const isOrdered = /ORDER BY [^)]*$/.test(query) && !query.includes("DISTINCT ON")
       const lines = (all: readonly object[]): string[] =>
-        all.map((row) => JSON.stringify(row, names))[isOrdered ? "slice" : "sort"]()
-      expect.soft(lines(rows), query).toEqual(lines(await session.rows(`PREVIEW ${query} ${option}`)))
+        all.map((row) => JSON.stringify(row))[isOrdered ? "slice" : "sort"]()
+      expect.soft(lines(rows), query).toEqual(lines(await session.rows(`PREVIEW ${query}`)))
     }
     for (const query of refused)
       await expect.soft(session.rows(query, ONE), query).rejects.toThrow(/line 1|JOIN|upported|FILTERING/)
     await session.run("DROP MATERIALIZED VIEW v")
   }
-})
-
-test("a reader is warned if the semantics 'cql' can leave out rows that its query asks for", async () => {
-  const session = await start()
-  await session.run("INSERT INTO g (id) VALUES (3)")
-  for (const row of ["21, 3, 1", "22, 7, null"]) await session.run(`INSERT INTO t (p, a, b) VALUES (${row})`)
-  const BY_A = "SELECT a, count(*) AS n FROM t GROUP BY a"
-  const TOP = "SELECT a, max(b) AS m FROM t WHERE a >= 0 GROUP BY a"
-  const itself = (query: string): [string, string] => [query, query]
-  for (const [definition, query] of [
-    itself(BY_A),
-    itself(`${BY_A} HAVING count(a) = 0`),
-    [BY_A, "SELECT a, count(*) AS n FROM t WHERE a > 0 GROUP BY a ALLOW FILTERING"],
-    itself("SELECT a, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a"),
-    [BY_A, `${BY_A} HAVING a > 0 ALLOW FILTERING`],
-    ["SELECT a, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a", BY_A],
-    itself("SELECT DISTINCT a FROM t"),
-    itself("SELECT p % 2 AS x, count(*) AS n FROM t GROUP BY p % 2"),
-    itself("SELECT a + 1 AS x, count(*) AS n FROM t GROUP BY a + 1"),
-    itself("SELECT coalesce(a, 0) AS x, count(*) AS n FROM t GROUP BY coalesce(a, 0)"),
-    itself("SELECT nullif(p, 1) AS x, count(*) AS n FROM t GROUP BY nullif(p, 1)"),
-    itself(`SELECT count(*) AS groups FROM (${BY_A}) q`),
-    itself(`SELECT a, count(*) AS n FROM (${UNION}) u GROUP BY a`),
-    itself(`SELECT p, count(*) AS n FROM (${UNION}) u GROUP BY p`),
-    itself(`${BY_A} UNION SELECT id, name FROM g`),
-    itself(GROUPS),
-    itself(`SELECT a, count(*) AS n ${JOIN} GROUP BY a`),
-    itself(LEFT),
-    itself(`${LEFT} WHERE a IS NOT NULL`),
-    itself("SELECT id, count(*) AS n FROM t LEFT JOIN g ON g.id = t.p GROUP BY id"),
-    itself(`${RANKED} QUALIFY r <= 2`),
-    itself("SELECT p, a FROM t ORDER BY a DESC, p LIMIT 3"),
-    ["SELECT p, a FROM t ORDER BY a DESC, p LIMIT 3", "SELECT p, a FROM t ORDER BY a DESC, p LIMIT 2"],
-    itself("SELECT count(*) AS n FROM (SELECT a FROM t ORDER BY a DESC LIMIT 99) q"),
-    [`SELECT p, name ${JOIN}`, `SELECT p, name ${JOIN} ORDER BY name NULLS FIRST, p LIMIT 2`],
-    itself("SELECT p, count(*) OVER (PARTITION BY a) AS n FROM t"),
-    itself("SELECT mask_null(p) AS x, count(*) AS n FROM t GROUP BY mask_null(p)"),
-    itself("SELECT a > 1 AS x, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a > 1"),
-    itself("SELECT a IS NULL AS x, count(*) AS n FROM t GROUP BY a IS NULL"),
-    itself("SELECT m, count(*) AS n FROM (SELECT max(p) AS m FROM t WHERE p > 99) q GROUP BY m"),
-    itself("SELECT p, name FROM t LEFT JOIN g ON t.p = g.id AND t.b = 1"),
-    itself(`${TOP} ORDER BY m DESC LIMIT 9`),
-    itself(`${TOP} HAVING max(b) IS NOT NULL ORDER BY m DESC LIMIT 9`),
-    itself(`${TOP} ORDER BY count(*) DESC LIMIT 9`),
-  ]) {
-    await create(session, `${definition} WITH semantics = 'cql'`)
-    const result = await session.run(query, ONE)
-    const expected = await session.rows(`PREVIEW ${query.replace(" ALLOW FILTERING", "")} WITH semantics = 'sql'`)
-    const lines = (rows: readonly object[]): string[] =>
-      rows.map((row) => JSON.stringify(row, Object.keys(expected[0]!))).sort()
-    const differs = lines(valuesOf(result)).join() !== lines(expected).join()
-    const ofNulls = result.warnings.filter((text) => !text.includes("follows CQL"))
-    expect.soft(ofNulls, query).toEqual(differs ? [expect.stringContaining("k.v has the semantics 'cql'")] : [])
-    await session.run("DROP MATERIALIZED VIEW v")
-  }
-})
-
-test("the search for null keys does not follow each of the 8^12 paths through nested groups", async () => {
-  const session = await start()
-  const sum = Array(8).fill("x").join(" + ")
-  let query = "SELECT p AS x FROM t"
-  for (let level = 0; level < 12; level++) query = `SELECT ${sum} AS x FROM (${query}) q GROUP BY 1`
-  await create(session, `${query} WITH semantics = 'cql'`)
-  expect((await session.run(query, ONE)).warnings).toEqual([expect.stringContaining("SQL's for int + int.")])
 })
 
 test.for([
@@ -156,8 +89,8 @@ test.for([
 
 test("a view is not used for rows that its key leaves out, nor to filter without ALLOW FILTERING", async () => {
   const session = await start()
-  await create(session, "SELECT p, b, a + 1 AS c FROM t PRIMARY KEY (c, p)")
-  await create(session, "SELECT p, a FROM t PRIMARY KEY (a, p)", "", "w")
+  await create(session, "SELECT p, b, a + 1 AS c FROM t WHERE a IS NOT NULL PRIMARY KEY (c, p)")
+  await create(session, "SELECT p, a FROM t WHERE a IS NOT NULL PRIMARY KEY (a, p)", "", "w")
   await expect(session.run("SELECT p FROM t WHERE p = 1 OR p = 20", ONE)).rejects.toThrow("line 1")
   expect(await session.rows("SELECT p FROM t WHERE a + 1 = 2 AND b < 5", ONE)).toEqual([{ p: 1 }])
   await create(session, "SELECT p, b FROM t PRIMARY KEY (p)")
@@ -253,11 +186,11 @@ test("the request continues as a read of the view: by an index, or as a transact
   expect(await session.rows(total, { consistency: CONSISTENCY.serial })).toEqual([{ n: 1 }])
 })
 
-test.each(["sql", "cql"])("under '%s', 'now' in a query is not the 'now' of a view's creation", async (semantics) => {
+test("'now' in a query is not the 'now' of a view's creation", async () => {
   const session = await start()
   await session.run("CREATE TABLE e (p int PRIMARY KEY, due timestamp)")
   const query = "SELECT e.p FROM e JOIN g ON g.id = e.p WHERE e.due < 'now'"
-  await create(session, `${query} WITH semantics = '${semantics}'`)
+  await create(session, query)
   await session.cluster.sleep(1000)
   await session.run("INSERT INTO e (p, due) VALUES (1, 'now')")
   await session.cluster.sleep(1000)

@@ -78,15 +78,13 @@ const CONDITIONS: readonly [string, (at: number, now: number) => boolean][] = [
   ["extract(epoch FROM now()) - extract(epoch FROM at) < 3600", (at, now) => now - at < HOUR],
 ]
 
-test.for(["cql", "sql"])("rows enter and leave without a write, under %s", async (semantics) => {
+test("rows enter and leave without a write", async () => {
   const events = await Events.start({ nodes: 1 })
   events.shift(midnight(events.now) + DAY + 12.3 * HOUR - events.now)
   const start = events.now
   await events.add([null, ...[-50, -23.7, -11.7, -0.7, 0.2, 1.2, 12.2, 80, 900].map((hours) => start + hours * HOUR)])
   for (const [at, [condition]] of CONDITIONS.entries())
-    await events.session.run(
-      `CREATE MATERIALIZED VIEW k.v${at} AS SELECT id FROM k.events WHERE ${condition} WITH semantics = '${semantics}'`,
-    )
+    await events.session.run(`CREATE MATERIALIZED VIEW k.v${at} AS SELECT id FROM k.events WHERE ${condition}`)
   for (const hours of [0, 0.4, 0.55, 11.5, 12, 56, -70, 900]) {
     events.shift(hours * HOUR)
     for (const [at, [condition, holds]] of CONDITIONS.entries())
@@ -203,7 +201,7 @@ test("a window survives restarts and wrong clocks, and a wait covers the current
   expect(await scrub(cluster, "v", false)).toMatchObject(NOTHING_FOUND)
 })
 
-test("under SQL's semantics, groups that are compared with the clock include the null group", async () => {
+test("groups that are compared with the clock include the null group", async () => {
   const events = await Events.start({ nodes: 1 })
   await events.add([null, 0])
   await events.session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT at, max(id) AS id FROM k.events GROUP BY at

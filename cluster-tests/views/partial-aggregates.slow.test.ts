@@ -51,8 +51,8 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
   }
   /** Reads the group by its key, and checks that a scan finds the same. */
   const shown = async (consistency: Consistency = CONSISTENCY.all, node = 1): Promise<string[]> => {
-    const named = await ints("SELECT count, sum_n, max_n FROM k.v WHERE g = 'a'", { consistency }, node)
-    expect(await ints("SELECT count, sum_n, max_n FROM k.v HAVING g = 'a'", { consistency }, node)).toEqual(named)
+    const named = await ints("SELECT count, sum, max FROM k.v WHERE g = 'a'", { consistency }, node)
+    expect(await ints("SELECT count, sum, max FROM k.v HAVING g = 'a'", { consistency }, node)).toEqual(named)
     return named
   }
   await run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)

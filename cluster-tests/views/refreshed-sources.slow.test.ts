@@ -29,24 +29,17 @@ test.each([
   expect(await read("PREVIEW")).toEqual(await read(""))
 })
 
-test.each(["cql", "sql"])(
-  "under '%s', PREVIEW holds only the rows of a refreshed view that it selects",
-  async (semantics) => {
-    const session = await start()
-    const option = `WITH semantics = '${semantics}'`
-    await session.run(`CREATE MATERIALIZED VIEW k.r REFRESH ON DEMAND AS SELECT p, b FROM t ${option}`)
-    await session.run("WAIT FOR VIEW k.r")
-    const [held, pages] = [
-      vi.spyOn(MemoryTable.prototype, "add"),
-      vi.spyOn(session.cluster.node(1).coordinator, "read"),
-    ]
-    onTestFinished(() => void vi.restoreAllMocks())
-    for (const column of ["b", "p"])
-      expect(await session.rows(`PREVIEW SELECT p FROM k.r WHERE ${column} = 1 ${option}`)).toEqual([{ p: 1 }])
-    expect(held.mock.calls.length).toBe(2)
-    expect(pages.mock.lastCall?.[0].target.kind).toBe("partition")
-  },
-)
+test("PREVIEW holds only the rows of a refreshed view that it selects", async () => {
+  const session = await start()
+  await session.run("CREATE MATERIALIZED VIEW k.r REFRESH ON DEMAND AS SELECT p, b FROM t")
+  await session.run("WAIT FOR VIEW k.r")
+  const [held, pages] = [vi.spyOn(MemoryTable.prototype, "add"), vi.spyOn(session.cluster.node(1).coordinator, "read")]
+  onTestFinished(() => void vi.restoreAllMocks())
+  for (const column of ["b", "p"])
+    expect(await session.rows(`PREVIEW SELECT p FROM k.r WHERE ${column} = 1`)).toEqual([{ p: 1 }])
+  expect(held.mock.calls.length).toBe(2)
+  expect(pages.mock.lastCall?.[0].target.kind).toBe("partition")
+})
 
 test("a view shows the staleness of its source, which is refreshed at a time of day", async () => {
   const session = await start()

@@ -31,21 +31,6 @@ test.each([
   }
 })
 
-test("a reader learns once a minute how 'cql' can change its values", async () => {
-  const session = await start()
-  await session.run("CREATE TABLE x (d date PRIMARY KEY)")
-  const groups = "FROM t JOIN g ON g.id = t.a WHERE name IS NOT NULL GROUP BY name"
-  const months = "SELECT floor(x.d, 1mo) AS m, count(*) AS n FROM x GROUP BY 1"
-  await create(session, `SELECT name, avg(b) AS m, max(b) AS top ${groups}`)
-  await create(session, months, "", "w")
-  const warnings = async (query: string): Promise<string> => String((await session.run(query, ONE)).warnings)
-  expect(await warnings(months)).toContain("floor(date, duration)")
-  expect(await warnings(`SELECT avg(b) ${groups}`)).toContain("avg(int)")
-  expect(await warnings(`SELECT avg(b) ${groups}`)).toBe("")
-  await session.cluster.sleep(60_000)
-  expect(await warnings(`SELECT log(max(b)) ${groups}`)).toContain("log(int)")
-})
-
 test("a read of named partitions of a 'full' table is a transaction, or is refused", async () => {
   const session = await start(3)
   await session.run("CREATE TABLE x (p int, c int, a int, PRIMARY KEY (p, c)) WITH transactional_mode = 'full'")

@@ -4,13 +4,12 @@ import { Session } from "../sql-views/harness/session.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 import { MAX_NESTED_ROWS, maxNestedElements } from "../../data/entries/frozen-elements.ts"
 
-async function start(doc: string, views: Record<string, string>, semantics = "sql"): Promise<Session["send"]> {
+async function start(doc: string, views: Record<string, string>): Promise<Session["send"]> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const send: Session["send"] = (...args) => cluster.wait(new Session(cluster).send(...args))
   await send(CREATE_KEYSPACE)
   await send("CREATE TABLE t (id int PRIMARY KEY, n int, doc text)")
-  for (const [name, query] of Object.entries(views))
-    await send(`CREATE MATERIALIZED VIEW ${name} AS ${query} WITH semantics = '${semantics}'`)
+  for (const [name, query] of Object.entries(views)) await send(`CREATE MATERIALIZED VIEW ${name} AS ${query}`)
   await send("INSERT INTO t (id, n, doc) VALUES (1, 10000, ?)", { values: [Buffer.from(doc)] })
   await send("WAIT FOR ALL VIEWS")
   return send
@@ -60,17 +59,6 @@ test("a list is omitted if it exceeds the share of its row's position", async ()
       rows: [],
       warnings: [expect.stringContaining("omits 2 rows")],
     })
-})
-
-test("under 'cql' a stage stores null for an expression beyond the limit", async () => {
-  const costly = `length(concat(${repeated(130, () => "doc ->> 0")}) || (doc ->> 0))`
-  const views = {
-    grouped: `SELECT max(${costly}) AS c, n, count(*) AS total FROM t GROUP BY n HAVING count(*) > 0 ORDER BY total LIMIT 5`,
-    framed: `SELECT max(c) FROM (SELECT max(${costly}) OVER (ORDER BY id) AS c FROM t) q`,
-  }
-  const send = await start(JSON.stringify(Array.from({ length: 500_000 }, () => 1)), views, "cql")
-  expect((await send("SELECT c FROM grouped")).rows).toEqual([[null]])
-  expect((await send("SELECT max_c FROM framed")).rows).toEqual([[null]])
 })
 
 test("comparisons with other rows do not count for a row", async () => {

@@ -37,7 +37,7 @@ const CACHED: readonly [string, (rows: Row[]) => unknown][] = [
   ["percentile_disc(0.3) WITHIN GROUP (ORDER BY id)", (rows) => discrete(rows.map(({ id }) => id!).reverse(), 0.3)],
   ["mode() WITHIN GROUP (ORDER BY x)", (rows) => mode(xs(rows))],
   ["mode() WITHIN GROUP (ORDER BY x DESC)", (rows) => mode(xs(rows).reverse())],
-  ["sum(DISTINCT x)", (rows) => [...new Set(xs(rows))].reduce((sum, x) => sum + x, 0)],
+  ["sum(DISTINCT x)", (rows) => orNull(xs(rows), BigInt([...new Set(xs(rows))].reduce((sum, x) => sum + x, 0)))],
   ["bool_and(y = 1)", (rows) => (bare(rows).length === rows.length ? null : rows.every(({ y }) => y !== 2))],
   [
     "array_agg(DISTINCT y ORDER BY y DESC)",
@@ -96,8 +96,8 @@ forSeeds("sorted aggregates", { all: 2, sample: [1, 2] }, async (seed, environme
     await cluster.sleep(5000)
     await query("WAIT FOR VIEW k.staged")
     const base = await rowsOf(cluster, "SELECT id, a, x, y FROM k.t", 5000)
-    const rows = base.map(([id, a, x, y]) => ({ id, a, x, y }) as Row).filter(({ a }) => a !== null)
-    const byGroup = [...Map.groupBy(rows, ({ a }) => a!)].sort(([a], [b]) => a - b)
+    const rows = base.map(([id, a, x, y]) => ({ id, a, x, y }) as Row)
+    const byGroup = [...Map.groupBy(rows, ({ a }) => a)].sort(([a], [b]) => (a ?? Infinity) - (b ?? Infinity))
     for (const columns of [CACHED, ALL]) {
       const select = `SELECT a, ${columns.map((_column, at) => `c${at}`).join(", ")} FROM`
       const expected = byGroup.map(([a, group]) => [a, ...columns.map(([, model]) => model(group))])
@@ -138,7 +138,7 @@ test("after a write, the percentiles of a large group take a small part of its r
       row: (...row) => ++rows > 0 && sink.row(...row),
     }),
   )
-  expect(await query("SELECT p, s, b FROM k.v")).toEqual([[1899, 1999 * 1000 - 1, true]])
+  expect(await query("SELECT p, s, b FROM k.v")).toEqual([[1899, 1999n * 1000n - 1n, true]])
   expect(rows + coordinator.aggregateCache.entriesCounted - counted).toBeLessThan(200)
 })
 

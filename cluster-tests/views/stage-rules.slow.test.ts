@@ -13,8 +13,12 @@ const ADD_TEN = "INSERT INTO k.t (p, a, b) VALUES (10, 0, 10)"
 /** The groups 0, 1 and 2 begin with the totals 0, 1 and 2. */
 async function start(): Promise<ViewSession> {
   const session = await ViewSession.start(3, { warned: (_node, line) => expect(line).toContain("Clock skew") })
-  await session.run("CREATE MATERIALIZED VIEW k.totals AS SELECT a, sum(b) AS total FROM k.t GROUP BY a")
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT total, a FROM k.totals PRIMARY KEY (total, a)")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.totals AS SELECT a, sum(b) AS total FROM k.t WHERE a IS NOT NULL GROUP BY a",
+  )
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT total, a FROM k.totals WHERE total IS NOT NULL PRIMARY KEY (total, a)",
+  )
   await session.run("WAIT FOR VIEW k.v")
   await session.cluster.sleep(2000)
   return session
@@ -80,7 +84,9 @@ test("a new row that expires before the others of its group leaves on time", asy
 test("a result that becomes null loses its value", async () => {
   const session = await ViewSession.start(3, { nodes: 1 }, 1)
   await session.run("CREATE MATERIALIZED VIEW k.peaks AS SELECT a, max(b) AS total FROM k.t GROUP BY a")
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT total, a FROM k.peaks PRIMARY KEY (total, a)")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT total, a FROM k.peaks WHERE total IS NOT NULL PRIMARY KEY (total, a)",
+  )
   await expectTotals(session, 5000, [0, 1, 2])
   await session.run("DELETE b FROM k.t WHERE p = 1")
   await expectTotals(session, 500, [0, 2])

@@ -25,7 +25,8 @@ interface BaseRow {
 
 async function createView(session: ViewSession, name: string, call: string, outer: string, inner = ""): Promise<void> {
   await session.run(`CREATE MATERIALIZED VIEW k.${name} AS SELECT * FROM
-    (SELECT *, ${call}() OVER (PARTITION BY a ORDER BY b DESC) AS n FROM k.t ${inner}) WHERE ${outer}`)
+    (SELECT *, ${call}() OVER (PARTITION BY a ORDER BY b DESC) AS n FROM k.t
+      WHERE a IS NOT NULL AND b IS NOT NULL ${inner}) WHERE ${outer}`)
   await session.run(`WAIT FOR VIEW k.${name}`)
 }
 
@@ -88,7 +89,7 @@ forSeeds("a top-N view reads like a table of its rows while one replica is stale
   }))
   for (const { call, limit, hasCondition, hasFilter } of views) {
     const outer = `n <= ${limit} ${hasFilter ? "AND (n + p) % 3 != 0" : ""}`
-    await createView(session, call, call, outer, hasCondition ? "WHERE c IS NULL OR c = 2" : "")
+    await createView(session, call, call, outer, hasCondition ? "AND (c IS NULL OR c = 2)" : "")
     await session.run(`CREATE TABLE k.${call}_rows (a int, b int, p int, c int, n bigint, PRIMARY KEY (a, b, p))
       WITH CLUSTERING ORDER BY (b DESC, p ASC) AND read_repair = 'NONE'`)
   }

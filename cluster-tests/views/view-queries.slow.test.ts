@@ -92,7 +92,7 @@ test("waiting, status and repair cover the hidden side of a join, and computed k
   const session = await ViewSession.start(10)
   await session.run("CREATE TABLE k.u (id int PRIMARY KEY)")
   await session.run(
-    "CREATE MATERIALIZED VIEW k.v AS SELECT b * 2 AS twice FROM k.u JOIN k.t ON id = a PRIMARY KEY (id, twice, p)",
+    "CREATE MATERIALIZED VIEW k.v AS SELECT b * 2 AS twice FROM k.u JOIN k.t ON id = a WHERE b IS NOT NULL PRIMARY KEY (id, twice, p)",
   )
   await session.run("INSERT INTO k.u (id) VALUES (1)")
   await session.run("WAIT FOR VIEW k.v")
@@ -109,7 +109,7 @@ test("waiting, status and repair cover the hidden side of a join, and computed k
     ghost: 3,
     missing: 3,
   })
-  expect(await session.rows("SELECT * FROM k.v")).toEqual([{ id: 1, twice: 100, p: 1 }])
+  expect(await session.rows("SELECT id, twice, p FROM k.v")).toEqual([{ id: 1, twice: 100, p: 1 }])
 })
 
 async function runHistory(

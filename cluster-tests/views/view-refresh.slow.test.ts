@@ -45,7 +45,9 @@ test("aggregates and computed keys are refreshed, also across a TRUNCATE; a DROP
   await session.run(
     `CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n, sum(b) AS total FROM k.t GROUP BY a ${ON_DEMAND} AND build = 'deferred'`,
   )
-  await session.run(`CREATE MATERIALIZED VIEW k.w AS SELECT p, a + b AS s FROM k.t PRIMARY KEY (s, p) ${ON_DEMAND}`)
+  await session.run(
+    `CREATE MATERIALIZED VIEW k.w AS SELECT p, a + b AS s FROM k.t WHERE s IS NOT NULL PRIMARY KEY (s, p) ${ON_DEMAND}`,
+  )
   const group = (): Promise<unknown> => session.rows("SELECT n, total FROM k.v WHERE a = 1")
   await session.run("INSERT INTO k.t (p, a, b) VALUES (50, 1, 100) USING TTL 5")
   await session.run(REFRESH)

@@ -49,7 +49,11 @@ const textOf = (bytes: Uint8Array | null | undefined): Text =>
 /** Each case has the columns to compare, the rest of the definition, and the expected rows. */
 const CASES: [string, string, (row: Values) => Text[][]][] = [
   ["e, c", "t, UNNEST(s) AS u(e) PRIMARY KEY (e, p)", ({ s, c }) => s.map((e) => [e, c])],
-  ["a, e, c", "t, UNNEST(s) AS u(e) PRIMARY KEY (a, e, p)", ({ a, s, c }) => (a ? s.map((e) => [a, e, c]) : [])],
+  [
+    "a, e, c",
+    "t, UNNEST(s) AS u(e) WHERE a IS NOT NULL PRIMARY KEY (a, e, p)",
+    ({ a, s, c }) => (a ? s.map((e) => [a, e, c]) : []),
+  ],
   [
     "lower(e) AS n, e, c",
     "t, UNNEST(s) AS u(e) WHERE b = 'x' PRIMARY KEY (n, p, e)",
@@ -62,12 +66,20 @@ const CASES: [string, string, (row: Values) => Text[][]][] = [
   ],
   [
     "a, v, b, k, c",
-    "t, UNNEST(m) AS u(k, v) PRIMARY KEY ((a, v), b, k, p)",
+    "t, UNNEST(m) AS u(k, v) WHERE a IS NOT NULL AND b IS NOT NULL PRIMARY KEY ((a, v), b, k, p)",
     ({ a, b, m, c }) => (a && b ? m.map(([k, v]) => [a, v, b, k, c]) : []),
   ],
   ["k, v", "t, UNNEST(m) AS u(k, v) WHERE v = a PRIMARY KEY (k, p)", ({ a, m }) => m.filter(([, v]) => v === a)],
-  ["e, a, c", "t, UNNEST(l) AS u(e) PRIMARY KEY (e, a, p)", ({ a, l, c }) => (a ? l.map((e) => [e, a, c]) : [])],
-  ["e, a, c", "t, UNNEST(f) AS u(e) PRIMARY KEY (e, a, p)", ({ a, f, c }) => (a ? f.map((e) => [e, a, c]) : [])],
+  [
+    "e, a, c",
+    "t, UNNEST(l) AS u(e) WHERE a IS NOT NULL PRIMARY KEY (e, a, p)",
+    ({ a, l, c }) => (a ? l.map((e) => [e, a, c]) : []),
+  ],
+  [
+    "e, a, c",
+    "t, UNNEST(f) AS u(e) WHERE a IS NOT NULL PRIMARY KEY (e, a, p)",
+    ({ a, f, c }) => (a ? f.map((e) => [e, a, c]) : []),
+  ],
   [
     "e, c",
     "t, UNNEST(f) AS u(e) WHERE e > 'X' PRIMARY KEY (p)",
@@ -75,7 +87,7 @@ const CASES: [string, string, (row: Values) => Text[][]][] = [
   ],
   [
     "window_start, a, c",
-    "hop(t, at, 2s, 6s) PRIMARY KEY (window_start, a, p)",
+    "hop(t, at, 2s, 6s) WHERE a IS NOT NULL PRIMARY KEY (window_start, a, p)",
     ({ a, windows, c }) => (a ? windows.map((start) => [start, a, c]) : []),
   ],
 ]
