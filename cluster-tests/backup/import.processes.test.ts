@@ -415,7 +415,7 @@ test("it passes on the target's warnings", async () => {
   for (const text of [
     "CREATE TABLE late.hours (device int, hour timestamp, n bigint, PRIMARY KEY (device, hour))",
     `CREATE MATERIALIZED VIEW late.open_hours AS SELECT device, date_trunc('hour', ts) AS hour, count(*) AS n
-       FROM late.readings GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'hours'}`,
+       FROM late.readings GROUP BY 1, 2 WITH fills = {'table': 'hours'}`,
   ])
     await target.execute(text)
   const { code, out } = await importHere("late")

@@ -412,7 +412,7 @@ test("it passes on the warning about late readings, and the statement in it fill
     "CREATE TABLE ks.readings (device int, ts timestamp, PRIMARY KEY (device, ts)) WITH default_time_to_live = 7776000",
     "CREATE TABLE ks.hours (device int, hour timestamp, n bigint, PRIMARY KEY (device, hour))",
     `CREATE MATERIALIZED VIEW ks.open_hours AS SELECT device, date_trunc('hour', ts) AS hour, count(*) AS n FROM ks.readings
-       GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'hours'}`,
+       GROUP BY 1, 2 WITH fills = {'table': 'hours'}`,
     "WAIT FOR VIEW ks.open_hours",
   ])
     await connection.query(statement)

@@ -5,11 +5,10 @@ import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { installPython, pythonText } from "./python.ts"
 
 const VIEWS = {
-  plain: "SELECT id, ARRAY[name] AS names, ARRAY[n] AS numbers FROM t WITH semantics = 'sql'",
+  plain: "SELECT id, ARRAY[name] AS names, ARRAY[n] AS numbers FROM t",
   grouped: "SELECT id, array_agg(name) AS names, array_agg(n) AS numbers FROM t GROUP BY id",
-  joined:
-    "SELECT a.id, ARRAY[b.name] AS names, ARRAY[b.n] AS numbers FROM t a JOIN t b ON a.id = b.id WITH semantics = 'sql'",
-  staged: "SELECT names, numbers FROM grouped UNION ALL SELECT names, numbers FROM plain WITH semantics = 'sql'",
+  joined: "SELECT a.id, ARRAY[b.name] AS names, ARRAY[b.n] AS numbers FROM t a JOIN t b ON a.id = b.id",
+  staged: "SELECT names, numbers FROM grouped UNION ALL SELECT names, numbers FROM plain",
 }
 let cluster: TestCluster
 let client: Client
@@ -62,7 +61,7 @@ except InvalidRequest: print(session.execute('SELECT numbers FROM plain').one().
 test("the Python driver gets an error for a timestamp beyond its years", async () => {
   const times = ["infinity", "-infinity", "10000-01-01", "9999-12-31 23:59:59.999", "0001-01-01"]
   const list = times.map((time, at) => `timestamptz '${time}' AS t${at}`).join()
-  await client.execute(`CREATE MATERIALIZED VIEW times AS SELECT id, ${list} FROM t WITH semantics = 'sql'`)
+  await client.execute(`CREATE MATERIALIZED VIEW times AS SELECT id, ${list} FROM t`)
   await client.execute("WAIT FOR VIEW times")
   const { address, nativePort } = cluster.local.node(1)
   const { stdout } = await pythonText(`

@@ -134,7 +134,7 @@ test("an encoding that only Python knows does not stop a UTF-8 script, and other
 test("the shell lists views, and shows their columns and key", async () => {
   const script = `CREATE KEYSPACE listed WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
     USE listed; CREATE TABLE t (id int PRIMARY KEY, g text, x int);
-    CREATE MATERIALIZED VIEW totals AS SELECT g, sum(x) AS total FROM t GROUP BY g WITH semantics = 'sql';
+    CREATE MATERIALIZED VIEW totals AS SELECT g, sum(x) AS total FROM t GROUP BY g;
     SHOW TABLES; SHOW VIEWS; DESCRIBE VIEWS; DESCRIBE totals; HELP WAIT FOR VIEW; BEGIN; COMMIT;`
   const { out, error } = await shell("-e", script)
   expect(out).toMatch(/^\s*t\s+totals\s+totals\s+CREATE MATERIALIZED VIEW/)

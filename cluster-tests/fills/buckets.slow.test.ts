@@ -12,7 +12,6 @@ import { holdRecompilation } from "../simulated/previous-release.ts"
 import { FillSession, HOURLY, at } from "./fill-session.ts"
 
 const DAY_MS = 86_400_000
-const SQL = "WITH semantics = 'sql'"
 const ZONES = ["UTC", "Asia/Tokyo", "America/New_York", "Asia/Kathmandu", "Australia/Lord_Howe"]
 
 /** The type of a column, its literal for a time, the length of its unit, and an expression that makes it a time. */
@@ -48,7 +47,7 @@ function drawExpression(random: SimulatedRandom, time: string): string {
 
 /** Creates the view and the table that it asks for. Resolves with its warnings. */
 async function fill(session: FillSession, name: string, query: string, options = "'until': '800d'"): Promise<string[]> {
-  const text = `CREATE MATERIALIZED VIEW k.${name} AS ${query} ${SQL} AND fills = {'table': '${name}_rows', ${options}}`
+  const text = `CREATE MATERIALIZED VIEW k.${name} AS ${query} WITH fills = {'table': '${name}_rows', ${options}}`
   const refusal = await session.refusal(text)
   const table = /It needs (CREATE TABLE .*)/.exec(refusal)?.[1]
   if (table === undefined) throw new Error(refusal)
@@ -77,7 +76,7 @@ test.each(COLUMNS.map((column, seed) => [...column, seed] as const))(
         () => null,
         (error: Error) => error.message,
       )
-      if (refusal !== null) await session.run(`CREATE MATERIALIZED VIEW k.v${count} AS ${query} ${SQL}`)
+      if (refusal !== null) await session.run(`CREATE MATERIALIZED VIEW k.v${count} AS ${query}`)
       await session.wait(`v${count}`)
       const rows = await session.rows(`SELECT d, b::timestamptz AS b FROM k.v${count}`)
       const keys = rows.sort((a, b) => Number(a["d"]) - Number(b["d"])).map(({ b }) => Number(b))
@@ -154,7 +153,7 @@ test("CREATE warns of a copy only if another key avoids it, and EXPLAIN and the 
   expect(Number((await session.statusOf("cured"))["until_seconds"])).toBe(6 * 3600)
   expect((await session.statusOf("fleet"))["copy_reason"]).toBe("its key does not follow that of r")
   const explained = async (options: string): Promise<string> => {
-    const text = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${HOURLY} ${SQL} AND fills = {'table': 'hours'${options}}`
+    const text = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${HOURLY} WITH fills = {'table': 'hours'${options}}`
     return (await session.rows(text)).map(({ detail }) => detail).join("\n")
   }
   expect(await explained("")).toContain(
@@ -168,7 +167,7 @@ const BINNED = HOURLY.replace("date_trunc('hour', ts)", "date_bin(1h, ts, '2020-
 test.each([
   ["CREATE INDEX ON k.open_hours (total)", "SELECT total FROM k.open_hours WHERE total = 5"],
   [
-    `CREATE MATERIALIZED VIEW k.above AS SELECT sum(total)::int AS total FROM k.open_hours ${SQL}`,
+    "CREATE MATERIALIZED VIEW k.above AS SELECT sum(total)::int AS total FROM k.open_hours",
     "SELECT total FROM k.above",
   ],
   ["ALTER MATERIALIZED VIEW k.open_hours WITH fills = {'table': 'hours', 'after': '0s'}", "SELECT total FROM k.hours"],
@@ -250,7 +249,7 @@ test("an index can follow a replacement at once", async () => {
   await session.write("a", 0, 2)
   const filtered = BINNED.replace("GROUP", "WHERE value > 0 GROUP")
   await session.run(
-    `CREATE OR REPLACE MATERIALIZED VIEW k.open_hours AS ${filtered} ${SQL} AND fills = {'table': 'hours', 'until': '6h'}`,
+    `CREATE OR REPLACE MATERIALIZED VIEW k.open_hours AS ${filtered} WITH fills = {'table': 'hours', 'until': '6h'}`,
   )
   await session.run("CREATE INDEX ON k.open_hours (total)")
   await session.write("a", 0.001, -1)

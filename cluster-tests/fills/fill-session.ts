@@ -46,7 +46,7 @@ export class FillSession extends ViewSession {
   async fillHours(options = "", query = HOURLY): Promise<void> {
     await this.run(
       `CREATE OR REPLACE MATERIALIZED VIEW k.open_hours AS ${query}
-         WITH semantics = 'sql' AND fills = {'table': 'hours', 'until': '6h'} ${options}`,
+         WITH fills = {'table': 'hours', 'until': '6h'} ${options}`,
     )
     await this.wait()
   }
@@ -55,7 +55,7 @@ export class FillSession extends ViewSession {
   async fillDays(options = ""): Promise<void> {
     await this.run(DAYS)
     await this.run(
-      `CREATE MATERIALIZED VIEW k.open_days AS ${DAILY} WITH semantics = 'sql' AND fills = {'table': 'days', 'until': '36h'} ${options}`,
+      `CREATE MATERIALIZED VIEW k.open_days AS ${DAILY} WITH fills = {'table': 'days', 'until': '36h'} ${options}`,
     )
     await this.wait("open_days")
   }

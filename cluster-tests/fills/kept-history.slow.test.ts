@@ -5,7 +5,7 @@ import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { inSite } from "../recovery/generated/run.ts"
 import { FillSession, HOURLY, HOURS, READINGS, at } from "./fill-session.ts"
 
-const FILLS = "WITH semantics = 'sql' AND fills = {'table': 'hours'"
+const FILLS = "WITH fills = {'table': 'hours'"
 
 /** Writes one reading in each of the first hours, and returns the totals that they give. */
 async function writeHours(session: FillSession, count: number, using = "", table = ""): Promise<string[]> {
@@ -88,7 +88,7 @@ test("hours that close without a view are listed, and so are their days", async 
   await session.run("CREATE TABLE k.days (device text, day timestamp, total bigint, PRIMARY KEY (device, day))")
   await session.run(
     `CREATE MATERIALIZED VIEW k.open_days AS SELECT device, date_trunc('day', hour) AS day, max(total) AS total
-       FROM k.hours GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'days', 'until': '36h'}`,
+       FROM k.hours GROUP BY 1, 2 WITH fills = {'table': 'days', 'until': '36h'}`,
   )
   await session.passTo(10.5, 5)
   await session.run("DROP MATERIALIZED VIEW k.open_hours")

@@ -103,8 +103,8 @@ test.each(LAYOUTS.map((layout, seed) => [...layout, seed] as const))(
         )
       }
     }
-    const options = `${definition} ${definition.includes(" WITH ") ? "AND" : "WITH"} semantics = 'sql'`
-    const filling = `CREATE MATERIALIZED VIEW k.v AS ${options} AND fills = {'table': 'history', 'until': '3d'}`
+    const fills = `${definition.includes(" WITH ") ? "AND" : "WITH"} fills = {'table': 'history', 'until': '3d'}`
+    const filling = `CREATE MATERIALIZED VIEW k.v AS ${definition} ${fills}`
     await session.run(`CREATE TABLE k.r (d int, s int, ts ${type}, v int, ${key})`)
     await session.run("INSERT INTO k.t (p, a) VALUES (1, 1000)")
     await session.run(
@@ -113,7 +113,7 @@ test.each(LAYOUTS.map((layout, seed) => [...layout, seed] as const))(
     )
     await write(20)
     await session.run(filling)
-    await session.run(`CREATE MATERIALIZED VIEW k.twin AS ${options}`)
+    await session.run(`CREATE MATERIALIZED VIEW k.twin AS ${definition}`)
     await session.wait("v")
     for (const hours of [25, 26]) {
       await write(30)
@@ -146,7 +146,7 @@ test.each([
   "date_trunc('day', ts - 6h) + 6h",
 ])("%s follows its table beside absurd times, and answers like a view with entries", async (bucket) => {
   const session = await FillSession.open({ nodes: 1 })
-  const definition = `${by(`${bucket} AS b`)} WITH semantics = 'sql'`
+  const definition = `${by(`${bucket} AS b`)}`
   const filling = `CREATE MATERIALIZED VIEW k.v AS ${definition} AND fills = {'table': 'history', 'until': '3d'}`
   await session.run(
     "CREATE TABLE k.r (d int, ts timestamp, v int, PRIMARY KEY (d, ts)) WITH default_time_to_live = 2592000",

@@ -82,7 +82,7 @@ describe.each([
       "a replacement",
       [
         `CREATE OR REPLACE MATERIALIZED VIEW k.open_hours AS ${HOURLY.replace("sum(value)", "sum(2 * value)")}
-           WITH semantics = 'sql' AND fills = {'table': 'hours', 'until': '1d'} ${options}`,
+           WITH fills = {'table': 'hours', 'until': '1d'} ${options}`,
       ],
       ["a 5 20"],
     ],
@@ -90,7 +90,7 @@ describe.each([
       "a new view",
       [
         "DROP MATERIALIZED VIEW k.open_hours",
-        `CREATE MATERIALIZED VIEW k.open_hours AS ${HOURLY} WITH semantics = 'sql' AND fills = {'table': 'hours'} ${options}`,
+        `CREATE MATERIALIZED VIEW k.open_hours AS ${HOURLY} WITH fills = {'table': 'hours'} ${options}`,
       ],
       ["a 5 10"],
     ],
@@ -189,7 +189,7 @@ describe.each([
     await session.run("CREATE TABLE k.days (device text, day timestamp, total bigint, PRIMARY KEY (device, day))")
     await session.run(
       `CREATE MATERIALIZED VIEW k.open_days AS SELECT device, date_trunc('day', hour) AS day, sum(total)::bigint AS total
-         FROM k.hours GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'days'} ${options}`,
+         FROM k.hours GROUP BY 1, 2 WITH fills = {'table': 'days'} ${options}`,
     )
     await session.wait("open_days")
     await session.passTo(30.5, 2)

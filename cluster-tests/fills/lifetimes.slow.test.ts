@@ -32,7 +32,7 @@ function lifetimes({ cluster }: ViewSession): string[] {
 }
 
 test.each([
-  ["an aggregate", `${ROLLUP} WITH semantics = 'sql'`, ["10800 Zstd TimeWindow"]],
+  ["an aggregate", ROLLUP, ["10800 Zstd TimeWindow"]],
   [
     "its own options",
     `${ROLLUP} WITH gc_grace_seconds = 7200 AND compression = {'class': 'LZ4Compressor'}`,
@@ -56,7 +56,7 @@ test.each([
 
 test("the grace is at least an hour, stages follow ALTER, and a replacement keeps the options", async () => {
   const session = await start(60)
-  const staged = `MATERIALIZED VIEW k.v AS SELECT x, count(*) AS n FROM (${ROLLUP}) q GROUP BY x WITH semantics = 'sql'`
+  const staged = `MATERIALIZED VIEW k.v AS SELECT x, count(*) AS n FROM (${ROLLUP}) q GROUP BY x`
   const graces = () => [...new Set(lifetimes(session).map((line) => line.split(" ", 2).join(" ")))]
   await session.run(`CREATE ${staged}`)
   expect(graces()).toEqual(["3600 Zstd"])
@@ -75,7 +75,7 @@ test.each([
 ])("%s frees its expired rows about when the table does", async (_, query) => {
   const session = await start()
   const { cluster } = session
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`)
   for (let hours = 6; hours <= 6 * 24; hours += 6) {
     await session.passTo(hours, 2)
     const nowMs = Math.floor(cluster.simulation.clock.nowMicros() / 1000)

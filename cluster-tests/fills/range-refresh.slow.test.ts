@@ -159,7 +159,7 @@ test.each([
   await session.run(
     `CREATE MATERIALIZED VIEW k.open_hours AS SELECT device, ${bucket} AS hour, ${kind ? "coalesce(value, 0) AS kind," : ""}
        sum(value) AS total FROM k.readings GROUP BY 1, 2 ${kind ? ", 3" : ""} PRIMARY KEY ${key}
-       WITH semantics = 'sql' AND fills = {'table': 'hours'} ${order && `AND ${order}`}`,
+       WITH fills = {'table': 'hours'} ${order && `AND ${order}`}`,
   )
   await session.wait()
   for (const device of "abcde") for (let day = -12; day < -2; day++) await session.write(device, 24 * day, -day)
@@ -190,6 +190,6 @@ test.each([
   const session = await FillSession.open({ nodes: 1 })
   await session.fillHours()
   await session.fillDays()
-  await session.run(`CREATE MATERIALIZED VIEW k.plain AS ${HOURLY} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.plain AS ${HOURLY}`)
   expect(await session.refusal(`REFRESH MATERIALIZED VIEW ${rest}`)).toContain(message)
 })

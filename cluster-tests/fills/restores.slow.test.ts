@@ -38,9 +38,7 @@ class Sensors {
   }
 
   async fill(table: string, query: string): Promise<void> {
-    await this.cql(
-      `CREATE MATERIALIZED VIEW k.open_${table} AS ${query} WITH semantics = 'sql' AND fills = {'table': '${table}'}`,
-    )
+    await this.cql(`CREATE MATERIALIZED VIEW k.open_${table} AS ${query} WITH fills = {'table': '${table}'}`)
     await this.cql(`WAIT FOR VIEW k.open_${table}`)
   }
 

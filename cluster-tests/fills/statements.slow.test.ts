@@ -6,7 +6,7 @@ import { DAILY, DAYS, FillSession, HOURLY, HOURS, READINGS } from "./fill-sessio
 const CURE = "WITH fills = {'table': 'name'}"
 
 function view(options: string, query = HOURLY, name = "v"): string {
-  return `CREATE MATERIALIZED VIEW k.${name} AS ${query} WITH semantics = 'sql' ${options && `AND ${options}`}`
+  return `CREATE MATERIALIZED VIEW k.${name} AS ${query} ${options && `WITH ${options}`}`
 }
 
 async function described(session: FillSession, name: string): Promise<string> {
@@ -194,7 +194,7 @@ test("setting fills, recomputing a range, or replacing that view or one beneath 
 
 test("recomputing a range needs the permissions for the levels above too", async () => {
   const node = await securedNode({}, { hasViewExtensions: true })
-  const days = `CREATE MATERIALIZED VIEW k.open_days AS ${DAILY} WITH semantics = 'sql' AND fills = {'table': 'days'}`
+  const days = `CREATE MATERIALIZED VIEW k.open_days AS ${DAILY} WITH fills = {'table': 'days'}`
   const schema = [READINGS, HOURS, DAYS, view("fills = {'table': 'hours'}"), days]
   await node.prepareWith(...schema.map((text) => text.replaceAll(" k.", " ks.")))
   await node.prepareWith("GRANT ALL ON ks.readings TO u", "GRANT ALL ON ks.hours TO u")

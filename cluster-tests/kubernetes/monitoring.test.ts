@@ -13,7 +13,7 @@ const FILLED_TABLE = [
   "CREATE TABLE shop.visits (id int, ts timestamp, PRIMARY KEY (id, ts)) WITH default_time_to_live = 172800",
   "CREATE TABLE shop.hours (id int, hour timestamp, n bigint, PRIMARY KEY (id, hour))",
   `CREATE MATERIALIZED VIEW shop.open_hours AS SELECT id, date_trunc('hour', ts) AS hour, count(*) AS n FROM shop.visits
-    GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'hours'}`,
+    GROUP BY 1, 2 WITH fills = {'table': 'hours'}`,
 ]
 const release = useRelease("monitoring")
 

@@ -49,7 +49,7 @@ export function drawView(random: Random, keyspace: KeyspaceSchema, name = pick(r
     `${id} AS id, g FROM ${a.name} UNION ALL SELECT g, ${d} FROM ${b.name}`,
     `${id} AS id, ${c} AS g FROM ${a.name} ORDER BY 2 DESC, 1 LIMIT 3`,
   ])
-  return `${create} ${query} WITH semantics = 'sql'${oneIn(random, 5) ? ` AND ${pick(random, OPTIONS)}` : ""}`
+  return `${create} ${query}${oneIn(random, 5) ? ` WITH ${pick(random, OPTIONS)}` : ""}`
 }
 
 export function drawChange(random: Random, keyspace: KeyspaceSchema): string {

@@ -7,7 +7,7 @@ import { withSameBindings } from "../../cql/lifecycle/same-bindings.ts"
 import { pendingDropsWarning } from "../../cli/backup/pending-drops.ts"
 
 const define = (name: string, query: string): string =>
-  `CREATE OR REPLACE MATERIALIZED VIEW k.${name} AS SELECT ${query} WITH semantics = 'sql'`
+  `CREATE OR REPLACE MATERIALIZED VIEW k.${name} AS SELECT ${query}`
 const SUMS = define("v", "a, sum(b) AS s FROM t GROUP BY a")
 const COUNTS = define("v", "a, count(*) AS n FROM t GROUP BY a")
 const WAIT = "WAIT FOR ALL VIEWS IN k"

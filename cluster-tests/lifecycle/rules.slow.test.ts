@@ -11,7 +11,7 @@ const SUMS = "SELECT a, sum(b) AS s FROM k.t GROUP BY a"
 const PAIRS = "SELECT x.p, y.b FROM k.t x JOIN k.t y ON x.a = y.p"
 
 function define(name: string, query: string, options = ""): string {
-  return `CREATE OR REPLACE MATERIALIZED VIEW k.${name} AS ${query} WITH semantics = 'sql' ${options && `AND ${options}`}`
+  return `CREATE OR REPLACE MATERIALIZED VIEW k.${name} AS ${query} ${options && `WITH ${options}`}`
 }
 
 async function start(...statements: string[]): Promise<ViewSession> {

@@ -15,7 +15,7 @@ const FIXED = ["0 18", "1 22", "2 26"]
 export function definition(version: number, shape: number, isRefreshed = false): string {
   return (
     `CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT a, sum(b) AS total, ${version} AS version ` +
-    `FROM ${SOURCES[shape % SOURCES.length]} GROUP BY a WITH semantics = 'sql'${isRefreshed ? " AND refresh = 'on_demand'" : ""}`
+    `FROM ${SOURCES[shape % SOURCES.length]} GROUP BY a${isRefreshed ? " WITH refresh = 'on_demand'" : ""}`
   )
 }
 
@@ -27,7 +27,7 @@ export const SETUP = [
   ...[0, 1, 2, 3, 4].map((a) => `INSERT INTO u (a) VALUES (${a})`),
   definition(0, 0),
   "CREATE INDEX ON v (total)",
-  "CREATE MATERIALIZED VIEW d AS SELECT a, total, version FROM v WHERE total > 0 WITH semantics = 'sql'",
+  "CREATE MATERIALIZED VIEW d AS SELECT a, total, version FROM v WHERE total > 0",
   "WAIT FOR VIEW v",
   "WAIT FOR VIEW d",
 ]

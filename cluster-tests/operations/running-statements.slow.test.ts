@@ -18,7 +18,7 @@ const LONG_READS = [
   "SELECT * FROM k.t",
   "SELECT * FROM k.t WHERE a = 77 ALLOW FILTERING",
   `SELECT * FROM k.t WHERE p IN (${KEYS})`,
-  "PREVIEW SELECT a, sum(b) FROM k.t GROUP BY a WITH semantics = 'sql'",
+  "PREVIEW SELECT a, sum(b) FROM k.t GROUP BY a",
 ]
 
 afterEach(() => void vi.restoreAllMocks())

@@ -57,10 +57,10 @@ test("each way of reading counts its rows", async () => {
     ["SELECT a, sum(b) FROM k.t GROUP BY a", ROWS, 5],
     ["SELECT * FROM k.x WHERE p = 1", 1, 1],
   ] as const) {
-    await session.run(text.includes("GROUP") ? `PREVIEW ${text} WITH semantics = 'sql'` : text, {
+    await session.run(text.includes("GROUP") ? `PREVIEW ${text}` : text, {
       consistency: CONSISTENCY.quorum,
     })
-    const query = text.includes("GROUP") ? `PREVIEW ${text} WITH semantics = ?` : text.replace("1", "?")
+    const query = text.includes("GROUP") ? `PREVIEW ${text}` : text.replace("1", "?")
     expect(await counts(query), text).toEqual([1, examined, returned])
   }
 })

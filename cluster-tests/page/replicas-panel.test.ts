@@ -173,7 +173,7 @@ describe("the Replicas panel", () => {
     const { page } = ui
     const script = `USE shop; CREATE TABLE visits (id int PRIMARY KEY, city text); INSERT INTO visits (id) VALUES (1);
       CREATE MATERIALIZED VIEW per_city AS SELECT city, count(*) AS n
-        FROM (SELECT id, max(city) AS city FROM visits GROUP BY id) AS v GROUP BY city WITH semantics = 'sql';
+        FROM (SELECT id, max(city) AS city FROM visits GROUP BY id) AS v GROUP BY city;
       WAIT FOR VIEW per_city`
     expect(await run(page, script, { Consistency: "ALL" })).not.toMatch(/Exception|Invalid/)
     await ui.control("POST", "/faults", ["partition", "node3"])

@@ -6,8 +6,7 @@ const QUERY = `SELECT u.name, count(*) AS orders, sum(o.total) AS revenue
 FROM orders o
 JOIN users u ON u.id = o.buyer
 GROUP BY u.name
-ORDER BY revenue DESC
-WITH semantics = 'sql';`
+ORDER BY revenue DESC;`
 const ROWS = ["Ada", "2", "70", "Grace", "1", "25"]
 
 const ui = useConsole({

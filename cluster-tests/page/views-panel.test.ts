@@ -63,7 +63,7 @@ describe("the Views panel", () => {
     const definition = (): Promise<string[]> => ui.page.locator("#view-definition dd").allTextContents()
     await ui.execute("CREATE TABLE shop.visits (id int PRIMARY KEY, page text, at timestamp)")
     await ui.execute(`CREATE MATERIALIZED VIEW shop.recent AS SELECT page, count(*) AS visits FROM shop.visits
-      WHERE at > now() - interval '1 hour' GROUP BY page WITH semantics = 'sql'`)
+      WHERE at > now() - interval '1 hour' GROUP BY page`)
     await open("recent")
     await eventually(definition).toEqual([
       "PRIMARY KEY (page)",

@@ -8,8 +8,8 @@ import { drainNode } from "../../node/wiring/stop-node.ts"
 
 const VIEWS = {
   grouped: "SELECT v, count(*) AS n FROM ks.t WHERE v IS NOT NULL GROUP BY v",
-  staged: "SELECT v, count(*) AS n FROM ks.t GROUP BY v WITH semantics = 'sql'",
-  joined: "SELECT a.v, count(*) AS n FROM ks.t a JOIN ks.t b ON a.k = b.k GROUP BY a.v WITH semantics = 'sql'",
+  staged: "SELECT v, count(*) AS n FROM ks.t GROUP BY v",
+  joined: "SELECT a.v, count(*) AS n FROM ks.t a JOIN ks.t b ON a.k = b.k GROUP BY a.v",
 }
 
 test.for(["the base table", "all other tables"])(

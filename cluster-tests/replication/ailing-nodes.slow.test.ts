@@ -22,9 +22,8 @@ async function start(factor = 3, options: Partial<ClusterOptions> = {}): Promise
 }
 
 async function addStage(session: ViewSession): Promise<void> {
-  const sql = "WITH semantics = 'sql'"
-  await session.run(`CREATE MATERIALIZED VIEW k.used AS SELECT a, count(*) AS n FROM k.t GROUP BY a ${sql}`)
-  await session.run(`CREATE MATERIALIZED VIEW k.total AS SELECT sum(n)::int AS n FROM k.used ${sql}`)
+  await session.run("CREATE MATERIALIZED VIEW k.used AS SELECT a, count(*) AS n FROM k.t GROUP BY a")
+  await session.run("CREATE MATERIALIZED VIEW k.total AS SELECT sum(n)::int AS n FROM k.used")
   await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
 }
 

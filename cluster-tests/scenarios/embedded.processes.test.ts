@@ -72,7 +72,7 @@ test("now() follows advance, which fills the buckets that close on its way", asy
     CREATE TABLE ks.r (d int, ts timestamp, v int, PRIMARY KEY (d, ts)) WITH default_time_to_live = 172800;
     CREATE TABLE ks.h (d int, hour timestamp, v int, PRIMARY KEY (d, hour));
     CREATE MATERIALIZED VIEW ks.open AS SELECT d, date_trunc('hour', ts) AS hour, max(v) AS v FROM ks.r GROUP BY 1, 2
-      WITH semantics = 'sql' AND fills = {'table': 'h'}`)
+      WITH fills = {'table': 'h'}`)
   const before = await cluster.now()
   await client.execute("INSERT INTO ks.r (d, ts, v) VALUES (1, ?, 7)", [before], { prepare: true })
   await cluster.advance("30d")

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
 import { type SecuredNode, securedNode } from "../simulated/secured-node.ts"
 
-const DEFINER = "WITH semantics = 'sql' AND security = 'definer'"
+const DEFINER = "WITH security = 'definer'"
 const TOTALS = "SELECT g, sum(x) AS total FROM ks.t GROUP BY g"
 const NO_TABLE = "no SELECT permission on <table ks.t>"
 

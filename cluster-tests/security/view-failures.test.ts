@@ -11,7 +11,7 @@ async function withView(query: string, options = "", mask = ""): Promise<Secured
     `CREATE TABLE ks.t (id int PRIMARY KEY, g text, a int, b int ${mask})`,
     "INSERT INTO ks.t (id, g, a, b) VALUES (1, 'x', 2000000000, 1)",
     "INSERT INTO ks.t (id, g, a, b) VALUES (7, 'x', 1, 0)",
-    `CREATE MATERIALIZED VIEW ks.v AS ${query} WITH semantics = 'sql'${options}`,
+    `CREATE MATERIALIZED VIEW ks.v AS ${query}${options}`,
     "WAIT FOR VIEW ks.v",
   )
   return node
@@ -47,13 +47,13 @@ test.for([
 })
 
 test("totals name the expression", async () => {
-  const node = await withView("SELECT g, sum(a / b) FROM ks.t GROUP BY g", " AND aggregation = 'totals'")
+  const node = await withView("SELECT g, sum(a / b) FROM ks.t GROUP BY g", " WITH aggregation = 'totals'")
   expect(await errorOf(node, "cassandra")).toBe(inView("a / b"))
 })
 
 test("a preview has no view, and a query's own expression is not the view's", async () => {
   const node = await withView("SELECT id, a, b FROM ks.t")
-  const preview = "PREVIEW SELECT id, a / b FROM ks.t WITH semantics = 'sql'"
+  const preview = "PREVIEW SELECT id, a / b FROM ks.t"
   expect(await errorOf(node, "cassandra", preview)).toBe(`${CAUSE} in a / b, for the row with id = 7. ${REMEDY}`)
   expect(await errorOf(node, "cassandra", "SELECT a / b FROM ks.v")).toBe(CAUSE)
 })
@@ -61,7 +61,7 @@ test("a preview has no view, and a query's own expression is not the view's", as
 const QUERIES = ["SELECT * FROM ks.v", "SELECT count(*) FROM (SELECT DISTINCT q FROM ks.v) s"]
 
 test("a grant on a definer view does not reveal the row", async () => {
-  const node = await withView("SELECT g, sum(a / b) AS q FROM ks.t GROUP BY g", " AND security = 'definer'")
+  const node = await withView("SELECT g, sum(a / b) AS q FROM ks.t GROUP BY g", " WITH security = 'definer'")
   await node.prepareWith("GRANT SELECT ON ks.v TO u")
   for (const query of QUERIES) expect(await errorOf(node, "u", query)).toBe(inView("a / b"))
   await node.prepareWith("GRANT SELECT ON ks.t TO u")

@@ -21,7 +21,7 @@ const STATEMENTS = [
   "CREATE TABLE ks.readings (k int, at timestamp, PRIMARY KEY (k, at)) WITH default_time_to_live = 172800",
   "CREATE TABLE ks.hours (k int, hour timestamp, n bigint, PRIMARY KEY (k, hour))",
   `CREATE MATERIALIZED VIEW ks.open_hours AS SELECT k, date_trunc('hour', at) AS hour, count(*) AS n FROM ks.readings
-     GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'hours'}`,
+     GROUP BY 1, 2 WITH fills = {'table': 'hours'}`,
   "WAIT FOR VIEW ks.by_v",
   "SELECT * FROM ks.t WHERE k = 1",
 ]

@@ -61,11 +61,7 @@ forSeeds("totals equal the model under faults", { all: 50, sample: [1, 2, 3, 4, 
     ["totals", "entries"],
   ])
   if (event === "form")
-    await run(
-      cluster,
-      1,
-      `CREATE MATERIALIZED VIEW ks.changed AS ${QUERY} WITH semantics = 'sql' AND aggregation = '${first}'`,
-    )
+    await run(cluster, 1, `CREATE MATERIALIZED VIEW ks.changed AS ${QUERY} WITH aggregation = '${first}'`)
   await run(cluster, 1, `CREATE MATERIALIZED VIEW ks.v AS ${QUERY} ${TOTALS}`)
   await underFaults(async () => {
     if (event === "move") await changes.change(random)

@@ -7,7 +7,7 @@ import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts
 import { ViewSession } from "../simulated/view-session.ts"
 
 export const BY_STATUS = "SELECT status, count(*) AS n, sum(amount) AS total FROM sales GROUP BY status"
-export const TOTALS = "WITH semantics = 'sql' AND aggregation = 'totals'"
+export const TOTALS = "WITH aggregation = 'totals'"
 export const QUORUM = { consistency: CONSISTENCY.quorum }
 
 export class Sales {

@@ -16,8 +16,8 @@ test("what needs entries is refused with the reason", async () => {
   const { session } = sales
   await sales.create()
   await session.run("CREATE TABLE k.scaled (p int, c decimal, PRIMARY KEY (p, c))")
-  await session.run(`CREATE MATERIALIZED VIEW k.stored AS ${BY_STATUS} WITH semantics = 'sql'`)
-  await session.run("CREATE MATERIALIZED VIEW k.above AS SELECT sum(n) AS n FROM stored WITH semantics = 'sql'")
+  await session.run(`CREATE MATERIALIZED VIEW k.stored AS ${BY_STATUS}`)
+  await session.run("CREATE MATERIALIZED VIEW k.above AS SELECT sum(n) AS n FROM stored")
   const create = (query: string): string => `CREATE MATERIALIZED VIEW k.w AS ${query} ${TOTALS}`
   for (const [statement, reason] of [
     [create("SELECT max(amount) FROM sales"), "a row cannot be subtracted from max()"],
@@ -34,7 +34,7 @@ test("what needs entries is refused with the reason", async () => {
     ["ALTER MATERIALIZED VIEW k.v WITH refresh = 'on_demand'", "it is deferred or refreshed"],
     ["ALTER MATERIALIZED VIEW k.stored WITH aggregation = 'totals'", "the view above selects from it"],
     ["CREATE INDEX by_n ON k.v (n)", "it has the index by_n"],
-    ["CREATE MATERIALIZED VIEW k.w AS SELECT sum(n) FROM v WITH semantics = 'sql'", "the view w selects from it"],
+    ["CREATE MATERIALIZED VIEW k.w AS SELECT sum(n) FROM v", "the view w selects from it"],
   ] as const)
     await expect(session.run(statement), statement).rejects.toThrow(`needs aggregation = 'entries', because ${reason}`)
   await expect(session.run("ALTER MATERIALIZED VIEW k.v WITH aggregation = 'sums'")).rejects.toThrow(
@@ -48,7 +48,7 @@ test("what needs entries is refused with the reason", async () => {
 test.each([BY_STATUS, TOP])("ALTER changes only the form of %s, and reads go on", async (query) => {
   const sales = await Sales.start(30)
   const { session, cluster } = sales
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql' AND comment = 'kept'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH comment = 'kept'`)
   await session.run("WAIT FOR VIEW k.v")
   const described = async (): Promise<string> =>
     (await session.rows("DESCRIBE KEYSPACE k")).map((row) => row["create_statement"]).join("\n")
@@ -107,10 +107,7 @@ test("a masked reader gets the aggregates of masked values in both forms", async
   ])
     await ask("cassandra", text)
   for (const form of ["entries", "totals"]) {
-    await ask(
-      "cassandra",
-      `CREATE MATERIALIZED VIEW m.with_${form} AS ${BY_STATUS} WITH semantics = 'sql' AND aggregation = '${form}'`,
-    )
+    await ask("cassandra", `CREATE MATERIALIZED VIEW m.with_${form} AS ${BY_STATUS} WITH aggregation = '${form}'`)
     await ask("cassandra", `WAIT FOR VIEW m.with_${form}`)
     expect(valuesOf(await ask("cassandra", `SELECT * FROM m.with_${form}`))).toEqual([{ status: 1, n: 2, total: 150 }])
     expect(valuesOf(await ask("reader", `SELECT * FROM m.with_${form}`))).toEqual([{ status: 1, n: 2, total: 2 }])
@@ -141,7 +138,7 @@ test("the view with too many groups scans and warns, and the others keep their t
 test("EXPLAIN, CREATE and view_status recommend totals only for large groups", async () => {
   const sales = await Sales.start(11_000, { nodes: 1 })
   const { session } = sales
-  const create = (query: string): string => `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`
+  const create = (query: string): string => `CREATE MATERIALIZED VIEW k.v AS ${query}`
   const explained = async (query: string): Promise<string> =>
     JSON.stringify(await session.rows(`EXPLAIN ${create(query)}`))
   const advice =
@@ -170,7 +167,7 @@ test("EXPLAIN samples few wide rows, and survives a DROP between them", async ()
   await session.run("ALTER TABLE k.sales ADD note text")
   for (let id = 0; id < 16; id++)
     await session.run(`INSERT INTO k.sales (shop, id, note) VALUES (${id}, 0, '${"x".repeat(512 * 1024)}')`)
-  const explain = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${BY_STATUS} WITH semantics = 'sql'`
+  const explain = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${BY_STATUS}`
   const prefetch = vi.spyOn(cluster.running[0]!.store, "prefetch")
   expect(await sales.examined(() => session.rows(explain))).toEqual([8])
   expect(prefetch).toHaveBeenCalledTimes(8)
@@ -186,7 +183,7 @@ test("EXPLAIN samples few wide rows, and survives a DROP between them", async ()
 test("EXPLAIN estimates what a view then stores", async () => {
   const { session } = await Sales.start(3000, { nodes: 1 })
   for (const query of [TOP, "SELECT id, amount FROM sales WHERE status IN (1, 2, 3)"]) {
-    const create = `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`
+    const create = `CREATE MATERIALIZED VIEW k.v AS ${query}`
     const [, estimate = ""] = /Rows: about ([\d,]+)/.exec(JSON.stringify(await session.rows(`EXPLAIN ${create}`))) ?? []
     await session.run(create)
     await session.run("WAIT FOR VIEW k.v")

@@ -40,7 +40,7 @@ test.each(VIEWS)("%s %s", async (aggregate, rest, kept) => {
   for (const form of ["entries", "totals"]) {
     await session.run(
       `CREATE MATERIALIZED VIEW k.v AS SELECT g, ${aggregate} AS x FROM items GROUP BY g ${rest}
-       WITH semantics = 'sql' AND aggregation = '${form}'`,
+       WITH aggregation = '${form}'`,
     )
     await session.run("WAIT FOR VIEW k.v")
     answers.push(await session.run("SELECT * FROM k.v").then(valuesOf, String))

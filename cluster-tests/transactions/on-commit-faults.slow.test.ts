@@ -142,5 +142,5 @@ async function check(seed: number, environment: Environment): Promise<void> {
 }
 
 function definitionOf({ name, query, options = "" }: ViewKind): string {
-  return `MATERIALIZED VIEW ks.${name} REFRESH ON COMMIT AS ${query} WITH semantics = 'sql' ${options}`
+  return `MATERIALIZED VIEW ks.${name} REFRESH ON COMMIT AS ${query} ${options}`
 }

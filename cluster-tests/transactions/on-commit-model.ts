@@ -61,7 +61,7 @@ export const UNSTAGED: readonly ViewKind[] = [
   {
     name: "totalled",
     query: "SELECT w, n, sum(x) AS x FROM b GROUP BY w, n",
-    options: "AND aggregation = 'totals'",
+    options: "WITH aggregation = 'totals'",
     values: (_, b) => [sum(...b)],
   },
 ]

@@ -38,7 +38,7 @@ test(
       )
     for (const writer of WRITERS) await clients.write(writer)
     for (const { name, query } of STAGED)
-      await clients.insist(`CREATE MATERIALIZED VIEW ks.${name} REFRESH ON COMMIT AS ${query} WITH semantics = 'sql'`)
+      await clients.insist(`CREATE MATERIALIZED VIEW ks.${name} REFRESH ON COMMIT AS ${query}`)
     await clients.insist("WAIT FOR ALL VIEWS IN ks")
 
     const repeat = async (work) => {

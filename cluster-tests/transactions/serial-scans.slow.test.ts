@@ -16,8 +16,7 @@ const OFF = "ALTER TABLE ks.t WITH serial_scans = false"
 const SUM = "SELECT sum(v) FROM ks.t"
 const MIXED = "mixed REFRESH ON COMMIT AS SELECT b, sum(v) AS total, count(DISTINCT a) AS n FROM ks.t GROUP BY b"
 const READ_MIXED = "SELECT total FROM ks.mixed WHERE b = 0"
-const STAGED =
-  "staged REFRESH ON COMMIT AS SELECT sum(s) AS total FROM (SELECT a, max(v) AS s FROM ks.t GROUP BY a) g WITH semantics = 'sql'"
+const STAGED = "staged REFRESH ON COMMIT AS SELECT sum(s) AS total FROM (SELECT a, max(v) AS s FROM ks.t GROUP BY a) g"
 const READ_STAGED = "SELECT total FROM ks.staged"
 
 /** Returns the replicas of each lock that the statement takes. */

@@ -202,9 +202,7 @@ test("the unchanged cells that a transaction writes again do not cause a scrub",
 })
 
 test("rows move atomically to and from the null group of a view under 'sql'", async () => {
-  const bank = await Bank.start([
-    "sums REFRESH ON COMMIT AS SELECT a, sum(v) AS total FROM ks.t GROUP BY a WITH semantics = 'sql'",
-  ])
+  const bank = await Bank.start(["sums REFRESH ON COMMIT AS SELECT a, sum(v) AS total FROM ks.t GROUP BY a"])
   const totals = async (): Promise<string[]> => [
     await bank.serial("SELECT total FROM ks.sums WHERE a IS NULL"),
     await bank.serial("SELECT total FROM ks.sums WHERE a = 1"),

@@ -9,7 +9,6 @@ import { forSeeds } from "../simulated/seeds.ts"
 import type { ViewSession } from "../simulated/view-session.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
-const SQL = "WITH semantics = 'sql'"
 const JOIN = "FROM t JOIN g ON g.id = t.a"
 const MEANS = "SELECT a, avg(b) AS m FROM t GROUP BY a"
 const SUMS = "SELECT a, sum(b) AS s, avg(b) AS m FROM t GROUP BY a"
@@ -117,14 +116,14 @@ forSeeds("adding a view changes no settled answer", { all: 40, sample: [1, 2] },
 })
 
 test.each([
-  ["a lookup", SUM, `${SUMS.replace(" FROM", ", count(DISTINCT b) AS n FROM")} ${SQL}`, `${SUMS} ${SQL}`],
+  ["a lookup", SUM, `${SUMS.replace(" FROM", ", count(DISTINCT b) AS n FROM")}`, SUMS],
   ["a view that leaves a failing expression to the read", RATIOS, RATIOS, `SELECT p, b, name ${JOIN}`],
   ...[
     "SELECT p, count(*) OVER (PARTITION BY 1 / a) AS x FROM t",
     "SELECT p, (SELECT id FROM g) AS x FROM t",
     "SELECT p, 1 / a AS x FROM t PRIMARY KEY (x, p)",
     "SELECT p, 1 / a AS x FROM t",
-  ].map((failing) => [failing, "SELECT y.p FROM t y", `SELECT p FROM t ${SQL}`, `${failing} ${SQL}`]),
+  ].map((failing) => [failing, "SELECT y.p FROM t y", "SELECT p FROM t", failing]),
 ])("the answer stays after adding %s", async (_, query, older, newer) => {
   const session = await start()
   await create(session, older)
@@ -135,8 +134,8 @@ test.each([
 
 test("a later view with the same meaning serves the queries that its key suits", async () => {
   const session = await start()
-  await create(session, `SELECT p, a, b FROM t PRIMARY KEY (a, p) ${SQL}`)
-  await create(session, `SELECT p, a, b FROM t PRIMARY KEY (b, p) ${SQL}`, "", "w")
+  await create(session, "SELECT p, a, b FROM t PRIMARY KEY (a, p)")
+  await create(session, "SELECT p, a, b FROM t PRIMARY KEY (b, p)", "", "w")
   expect(JSON.stringify(await session.rows("EXPLAIN SELECT x.p FROM t x WHERE x.b = 1", ONE))).toContain(
     "read materialized view k.w",
   )
@@ -146,11 +145,11 @@ test("a view keeps its place until its option is switched off, and DESCRIBE keep
   const session = await start()
   const answer = async (): Promise<string[]> => answerOf(await session.run(MEANS, ONE))
   await session.run(`CREATE MATERIALIZED VIEW a REFRESH ON COMMIT AS ${SUMS}`)
-  await create(session, `${MEANS} ${SQL}`)
+  await create(session, MEANS)
   const expected = await answer()
   for (const text of [
     "ALTER MATERIALIZED VIEW a ENABLE QUERY REWRITE",
-    `CREATE OR REPLACE MATERIALIZED VIEW v ENABLE QUERY REWRITE AS ${SUMS} ${SQL}`,
+    `CREATE OR REPLACE MATERIALIZED VIEW v ENABLE QUERY REWRITE AS ${SUMS}`,
     "ALTER MATERIALIZED VIEW v ENABLE QUERY REWRITE",
     "REFRESH MATERIALIZED VIEW CONCURRENTLY v",
     "ALTER MATERIALIZED VIEW v RENAME TO z",
@@ -168,13 +167,13 @@ test("a view keeps its place until its option is switched off, and DESCRIBE keep
 
 test("views without a recorded order are preferred by ON COMMIT and by name, and before all others", async () => {
   const session = await start()
-  await create(session, `${MEANS} ${SQL}`, "", "w")
+  await create(session, MEANS, "", "w")
   await create(session, MEANS)
   await forgetOrder(session)
-  await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "a")
+  await create(session, MEANS, "REFRESH ON COMMIT", "a")
   await create(session, SUMS)
   expect(await servingView(session)).toBe("v")
-  await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "w")
+  await create(session, MEANS, "REFRESH ON COMMIT", "w")
   expect(await servingView(session)).toBe("w")
 })
 
@@ -184,8 +183,8 @@ test.each([
 ])("a view that omits a row does not yield to a later one that %s", async (_, newer, refresh) => {
   const session = await start()
   await session.run("CREATE TABLE u (p int PRIMARY KEY, s text)")
-  await create(session, `SELECT p, s FROM u PRIMARY KEY (s, p) ${SQL}`)
-  await create(session, `${newer} ${SQL}`, refresh, "a")
+  await create(session, "SELECT p, s FROM u PRIMARY KEY (s, p)")
+  await create(session, newer, refresh, "a")
   await session.run("INSERT INTO u (p, s) VALUES (1, 'x')")
   await session.run(`INSERT INTO u (p, s) VALUES (2, '${"y".repeat(70_000)}')`)
   await session.cluster.sleep(5000)

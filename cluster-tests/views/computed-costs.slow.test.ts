@@ -5,7 +5,6 @@ import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const SIZES = [20, 60]
-const SQL = "WITH semantics = 'sql'"
 const ONE = Buffer.of(0, 0, 0, 1)
 const sessions = []
 
@@ -29,9 +28,9 @@ beforeAll(async () => {
       if (device > 0) await session.run(`INSERT INTO k.devices (device, name) VALUES (${device}, 'd${device}')`)
     }
     await session.run(
-      `CREATE MATERIALIZED VIEW k.minutes AS SELECT device, date_trunc('minute', at) AS minute, sum(v) AS total FROM r GROUP BY 1, 2 ${SQL}`,
+      "CREATE MATERIALIZED VIEW k.minutes AS SELECT device, date_trunc('minute', at) AS minute, sum(v) AS total FROM r GROUP BY 1, 2",
     )
-    await session.run(`CREATE MATERIALIZED VIEW k.by_n AS SELECT n, device, v FROM r PRIMARY KEY (n, device) ${SQL}`)
+    await session.run("CREATE MATERIALIZED VIEW k.by_n AS SELECT n, device, v FROM r PRIMARY KEY (n, device)")
     await session.run("WAIT FOR ALL VIEWS IN k")
     sessions.push(session)
   }
@@ -40,14 +39,14 @@ beforeAll(async () => {
 const run = (session, text) => session.run(text, { values: [...text.matchAll(/\?/g)].map(() => ONE) })
 
 test.for([
-  `PREVIEW SELECT sum(v) FROM k.r WHERE device = ? AND n BETWEEN 3 AND 12 ${SQL}`,
+  "PREVIEW SELECT sum(v) FROM k.r WHERE device = ? AND n BETWEEN 3 AND 12",
   `PREVIEW SELECT sum(v) FROM k.r WHERE device IN (?, 2) AND (n = 1 OR n = 5)`,
-  `PREVIEW SELECT sum(v) FROM k.r WHERE device = ANY (ARRAY[1, 2]) AND 3 > n ${SQL}`,
-  `PREVIEW SELECT * FROM k.r LIMIT 3 ${SQL}`,
-  `PREVIEW SELECT n FROM k.r WHERE device = ? ORDER BY n DESC LIMIT ? ${SQL}`,
-  `PREVIEW SELECT n FROM k.r WHERE device = ? AND v = 2 ORDER BY n LIMIT 2 ${SQL}`,
-  `PREVIEW SELECT n, name FROM k.r JOIN devices d ON d.device = v WHERE r.device = ? ORDER BY n LIMIT 2 ${SQL}`,
-  `PREVIEW SELECT max(device) FROM k.by_n WHERE n = 1 AND device < 5 ${SQL}`,
+  "PREVIEW SELECT sum(v) FROM k.r WHERE device = ANY (ARRAY[1, 2]) AND 3 > n",
+  "PREVIEW SELECT * FROM k.r LIMIT 3",
+  "PREVIEW SELECT n FROM k.r WHERE device = ? ORDER BY n DESC LIMIT ?",
+  "PREVIEW SELECT n FROM k.r WHERE device = ? AND v = 2 ORDER BY n LIMIT 2",
+  "PREVIEW SELECT n, name FROM k.r JOIN devices d ON d.device = v WHERE r.device = ? ORDER BY n LIMIT 2",
+  "PREVIEW SELECT max(device) FROM k.by_n WHERE n = 1 AND device < 5",
   "SELECT total - lag(total) OVER (ORDER BY minute) FROM k.minutes WHERE device = ? AND minute > now() - ?::int * interval '5 minutes'",
   "SELECT avg(total) FROM (SELECT total FROM k.minutes WHERE device = ? ORDER BY minute DESC LIMIT 3) m",
   "SELECT name, v FROM k.devices JOIN by_n USING (device) WHERE n = ? AND by_n.device < 5",
@@ -68,9 +67,9 @@ test.for([
 })
 
 test.for([
-  `PREVIEW SELECT v, count(*), avg(n), max(at) FROM k.r GROUP BY v ${SQL}`,
-  `PREVIEW SELECT v + ?, count(*) FROM k.r WHERE at < now() GROUP BY 1 ORDER BY 2 LIMIT 2 ${SQL}`,
-  `PREVIEW SELECT coalesce(v, 0), at IS NULL AS late, count(*) FROM k.r GROUP BY ROLLUP (1, 2) ${SQL}`,
+  "PREVIEW SELECT v, count(*), avg(n), max(at) FROM k.r GROUP BY v",
+  "PREVIEW SELECT v + ?, count(*) FROM k.r WHERE at < now() GROUP BY 1 ORDER BY 2 LIMIT 2",
+  "PREVIEW SELECT coalesce(v, 0), at IS NULL AS late, count(*) FROM k.r GROUP BY ROLLUP (1, 2)",
   "SELECT total, count(*) FROM k.minutes GROUP BY 1",
   "SELECT name, sum(n) FROM k.by_n JOIN devices d ON d.device = v GROUP BY name",
 ])("the rows held do not grow: %s", async (text) => {

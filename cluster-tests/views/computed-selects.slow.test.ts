@@ -1,4 +1,4 @@
-// A SELECT that uses the SQL of views: its parameters, pages, semantics and guarantees.
+// A SELECT that uses the SQL of views: its parameters, pages and guarantees.
 import { afterEach, expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SelectableCompiler } from "../../cql/expressions/selectable.ts"
@@ -7,14 +7,13 @@ import { typeName } from "../../data/types/type-name.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { MemoryTable } from "../../coordinator/views/computed/memory-table.ts"
 
-const SQL = "WITH semantics = 'sql'"
 const SUMS = "SELECT a, sum(b)::int AS n FROM t GROUP BY a"
 const int = (value) => Buffer.of(0, 0, 0, value)
 
 afterEach(() => vi.restoreAllMocks())
 
 /** The view has the rows (0, 5), (1, 7), (2, 9), (3, 11) and (4, 13). */
-async function start(definition = `AS ${SUMS} ${SQL}`) {
+async function start(definition = `AS ${SUMS}`) {
   const session = await ViewSession.start(10, { sizes: DEFAULT_SIZES })
   await session.run(`CREATE MATERIALIZED VIEW k.v ${definition}`)
   await session.run("WAIT FOR VIEW k.v")
@@ -23,10 +22,10 @@ async function start(definition = `AS ${SUMS} ${SQL}`) {
   return { session, cluster: session.cluster, client, prepare }
 }
 
-test.for(["", "AND aggregation = 'totals'"])(
+test.for(["", "WITH aggregation = 'totals'"])(
   "concurrent executions share one compiled plan, but no values %s",
   async (option) => {
-    const { cluster, client, prepare } = await start(`AS ${SUMS} ${SQL} ${option}`)
+    const { cluster, client, prepare } = await start(`AS ${SUMS} ${option}`)
     const { id } = await prepare(
       "SELECT max(s) + ? AS x FROM (SELECT sum(n * ?) OVER (ORDER BY v.a)::int AS s FROM k.v JOIN t ON p = v.a AND b < n + ? WHERE v.a <= ?) q",
     )
@@ -94,7 +93,7 @@ test("a later page has the same time on any node, and the rows of its own values
 })
 
 test("a query on a view with ON COMMIT and stages has the acknowledged writes, until they expire", async () => {
-  const { session, cluster } = await start(`REFRESH ON COMMIT AS ${SUMS} ORDER BY n DESC LIMIT 3 ${SQL}`)
+  const { session, cluster } = await start(`REFRESH ON COMMIT AS ${SUMS} ORDER BY n DESC LIMIT 3`)
   const quorum = { consistency: CONSISTENCY.quorum }
   const best = async () => (await session.rows("SELECT n FROM k.v WHERE n = (SELECT max(n) FROM v)", quorum, 2))[0].n
   for (const b of [20, 30]) {
@@ -114,16 +113,14 @@ test("a later view with query_rewrite serves the query if it can, and never chan
     return { rows, table: reads.mock.calls[0][0].table.name }
   }
   const computed = await read()
-  await session.run(`CREATE MATERIALIZED VIEW k.same ENABLE QUERY REWRITE AS ${query} ${SQL}`)
+  await session.run(`CREATE MATERIALIZED VIEW k.same ENABLE QUERY REWRITE AS ${query}`)
   expect((await read()).rows).toEqual(computed.rows)
   await session.run("WAIT FOR VIEW k.same")
   expect([await read(), await read("quorum")]).toEqual([{ ...computed, table: "same" }, computed])
 })
 
 test("pages by OFFSET have each tied row once", async () => {
-  const { session } = await start(
-    `AS SELECT 0 AS zero, a, p FROM t WHERE a IS NOT NULL PRIMARY KEY (zero, a, p) ${SQL}`,
-  )
+  const { session } = await start("AS SELECT 0 AS zero, a, p FROM t WHERE a IS NOT NULL PRIMARY KEY (zero, a, p)")
   const at = (offset) =>
     session.one(
       `SELECT v.p FROM k.v LEFT JOIN t ON t.p = v.p WHERE zero = 0 ORDER BY v.a DESC LIMIT 1 OFFSET ${offset}`,
@@ -132,14 +129,14 @@ test("pages by OFFSET have each tied row once", async () => {
 })
 
 test("a row of a view that fails does not fail a query that excludes it", async () => {
-  const { session } = await start(`AS SELECT a, 12 / a AS r, max(b) AS m FROM t GROUP BY a ${SQL}`)
+  const { session } = await start("AS SELECT a, 12 / a AS r, max(b) AS m FROM t GROUP BY a")
   const read = (min) => session.rows("SELECT count(DISTINCT r) AS n FROM k.v WHERE a >= ?", { values: [int(min)] })
   expect(await read(1)).toEqual([{ n: 4 }])
   await expect(read(0)).rejects.toThrow("division by zero")
 })
 
 test("another node continues a page over a hidden key, although rows were added", async () => {
-  const { session } = await start(`REFRESH ON COMMIT AS SELECT b FROM t ${SQL} AND security = 'definer'`)
+  const { session } = await start("REFRESH ON COMMIT AS SELECT b FROM t WITH security = 'definer'")
   const text = "SELECT b FROM (SELECT b FROM k.v) q"
   const first = await session.run(text, { pageSize: 5 })
   for (let p = 10; p < 20; p++) await session.run(`INSERT INTO k.t (p, b) VALUES (${p}, ${p})`)
@@ -148,8 +145,8 @@ test("another node continues a page over a hidden key, although rows were added"
 })
 
 test("PREVIEW over a plain view breaks ties as the created view does", async () => {
-  const { session } = await start(`AS SELECT -p AS q, a, p FROM t PRIMARY KEY (q, p) ${SQL}`)
-  const query = `SELECT a, array_agg(p) AS ps FROM k.v GROUP BY a ${SQL}`
+  const { session } = await start("AS SELECT -p AS q, a, p FROM t PRIMARY KEY (q, p)")
+  const query = "SELECT a, array_agg(p) AS ps FROM k.v GROUP BY a"
   await session.run(`CREATE MATERIALIZED VIEW k.lists AS ${query}`)
   await session.run("WAIT FOR VIEW k.lists")
   expect(await session.rows(`PREVIEW ${query}`)).toEqual(await session.rows("SELECT * FROM k.lists"))
@@ -160,13 +157,13 @@ test("a join reads large rows of a table itself, instead of holding them", async
   await session.run("CREATE TABLE k.docs (p int PRIMARY KEY, body text)")
   for (let p = 0; p < 10; p++) await session.run(`INSERT INTO k.docs (p, body) VALUES (${p}, '${"x".repeat(600)}')`)
   const added = vi.spyOn(MemoryTable.prototype, "add")
-  const rows = await session.rows(`PREVIEW SELECT length(body) AS n FROM k.t JOIN docs d ON d.p = b ${SQL}`)
+  const rows = await session.rows("PREVIEW SELECT length(body) AS n FROM k.t JOIN docs d ON d.p = b")
   expect(rows).toEqual(Array(10).fill({ n: 600 }))
   expect(added.mock.results.filter(({ value }) => value > 600)).toHaveLength(2)
 })
 
 test("large rows are read in smaller pages", async () => {
-  const { session } = await start(`AS SELECT p, repeat('x', 200000 + p) AS s FROM t ${SQL}`)
+  const { session } = await start("AS SELECT p, repeat('x', 200000 + p) AS s FROM t")
   expect(await session.rows("SELECT count(DISTINCT length(s)) AS n FROM k.v")).toEqual([{ n: 10 }])
 })
 
@@ -219,7 +216,7 @@ test.for([
   await session.run("CREATE TABLE k.m (g int, id int, who int, PRIMARY KEY (g, id))")
   const add = (g, id) => session.run(`INSERT INTO k.m (g, id, who) VALUES (${g}, ${id}, 1)`)
   for (let id = 0; id < 12; id++) await add(id < 3 ? 1 : 0, id)
-  await session.run(`CREATE MATERIALIZED VIEW k.h REFRESH ON COMMIT AS SELECT g, id, who AS x FROM m ${SQL}`)
+  await session.run("CREATE MATERIALIZED VIEW k.h REFRESH ON COMMIT AS SELECT g, id, who AS x FROM m")
   await session.run("WAIT FOR VIEW k.h")
   const text = `SELECT id FROM k.h ${rest} ORDER BY id DESC LIMIT 6`
   const first = await session.run(text, { pageSize: 3 })
@@ -250,7 +247,7 @@ test("the write time of a counter is refused", async () => {
 })
 
 test("the error about limits names a key that the view does not select as such", async () => {
-  const { session } = await start(`AS SELECT b AS n FROM t ${SQL}`)
+  const { session } = await start("AS SELECT b AS n FROM t")
   const { clock } = session.cluster.node(1).process
   vi.spyOn(clock, "isSliceOver").mockReturnValue(true)
   vi.spyOn(clock, "nextSlice").mockImplementation(() => clock.sleep(1000))

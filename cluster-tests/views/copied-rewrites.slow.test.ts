@@ -10,7 +10,6 @@ import { askParts, commandPorts } from "../simulated/commands.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { create, forgetOrder, start } from "./rewrite-session.ts"
 
-const SQL = "WITH semantics = 'sql'"
 const means = (from: string): string => `SELECT a, avg(b) AS m FROM ${from} GROUP BY a`
 
 /** A query on the view s is computed. There, only the recorded order shows which view is first. */
@@ -37,7 +36,7 @@ describe.each([
   test.each(["DESCRIBE", "a restore", "a restore under another name"])("%s", async (way) => {
     const source = await start()
     await source.run("CREATE MATERIALIZED VIEW s AS SELECT * FROM t PRIMARY KEY (b, p)")
-    await create(source, `${means(from)} ${SQL}`, isRecorded ? "" : "REFRESH ON COMMIT", "z")
+    await create(source, means(from), isRecorded ? "" : "REFRESH ON COMMIT", "z")
     await create(source, means(from), "", "a")
     await source.run("ALTER MATERIALIZED VIEW s ENABLE QUERY REWRITE")
     if (!isRecorded) await forgetOrder(source)

@@ -21,12 +21,8 @@ async function start(nodes, factor = 3) {
   const session = await ViewSession.start(0, options, factor)
   const { cluster } = session
   // Writers wait for none of these updates, because the source is asynchronous.
-  await session.run(
-    "CREATE MATERIALIZED VIEW k.counts AS SELECT a, count(*) AS n FROM t GROUP BY a WITH semantics = 'sql'",
-  )
-  await session.run(
-    "CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS SELECT sum(n)::int AS n FROM counts WITH semantics = 'sql'",
-  )
+  await session.run("CREATE MATERIALIZED VIEW k.counts AS SELECT a, count(*) AS n FROM t GROUP BY a")
+  await session.run("CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS SELECT sum(n)::int AS n FROM counts")
   await session.run("CREATE TABLE k.filler (p int PRIMARY KEY, pad text)")
   await session.run("WAIT FOR VIEW k.v")
   vi.spyOn(DirtyScrubs.prototype, "scrub").mockResolvedValue(false)

@@ -76,7 +76,7 @@ async function check(seed, environment) {
   await session.run("CREATE TABLE k.filler (p int PRIMARY KEY, pad text)")
   for (const p of [0, 1, 2]) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, ${p})`)
   for (const [at, [query]] of views.entries())
-    await session.run(`CREATE MATERIALIZED VIEW k.v${at} REFRESH ON COMMIT AS ${query} WITH semantics = 'sql'`)
+    await session.run(`CREATE MATERIALIZED VIEW k.v${at} REFRESH ON COMMIT AS ${query}`)
   await session.run("WAIT FOR ALL VIEWS IN k")
   const scrubs = vi.spyOn(DirtyScrubs.prototype, "scrub").mockResolvedValue(false)
   onTestFinished(() => scrubs.mockRestore())

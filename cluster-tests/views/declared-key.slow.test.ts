@@ -10,7 +10,7 @@ async function start(key: string): Promise<ViewSession> {
   for (const text of [
     "CREATE TABLE k.s (id int PRIMARY KEY, g blob, h int)",
     `CREATE TABLE k.twin (id int, g blob, h int, PRIMARY KEY (${key}))`,
-    `CREATE MATERIALIZED VIEW k.v AS SELECT id, g, h FROM k.s PRIMARY KEY (${key}) WITH semantics = 'sql'`,
+    `CREATE MATERIALIZED VIEW k.v AS SELECT id, g, h FROM k.s PRIMARY KEY (${key})`,
     ...VALUES.map((g, id) => `INSERT INTO k.s (id, g, h) VALUES (${id}, ${g}, 5)`),
     "INSERT INTO k.twin (id, g, h) VALUES (0, 0x01, 5)",
     "WAIT FOR VIEW k.v",

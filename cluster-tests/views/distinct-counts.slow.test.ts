@@ -17,7 +17,7 @@ const READS: readonly [string, (group: Row) => boolean][] = [
   ["WHERE a = 0 AND b = 0", ([a, b]) => a === 0 && b === 0],
   ["WHERE a = 0 ORDER BY b DESC", ([a]) => a === 0],
   ["WHERE a IN (0, 1) AND b IN (0, 2)", ([a, b]) => (a === 0 || a === 1) && (b === 0 || b === 2)],
-  ["WHERE b > 0 ALLOW FILTERING", ([, b]) => b !== 0],
+  ["WHERE b > 0 ALLOW FILTERING", ([, b]) => b !== 0 && b !== null],
   ["WHERE bare > 0", (group) => group[4] !== 0],
 ]
 
@@ -73,10 +73,7 @@ forSeeds("distinct counts", 3, async (seed, environment) => {
 async function expectedGroups(cluster: SimulatedCluster): Promise<Row[]> {
   const rows = await rowsOf(cluster, "SELECT a, CAST(b AS int), CAST(x AS int), y FROM k.t")
   const distinct = (some: Row[]): number => new Set(some.flatMap(([, , x]) => x ?? [])).size
-  const groups = Map.groupBy(
-    rows.filter(([a, b]) => a !== null && b !== null),
-    ([a, b]) => `${a} ${b}`,
-  )
+  const groups = Map.groupBy(rows, ([a, b]) => `${a} ${b}`)
   return Array.from(groups.values(), (group) => [
     ...(group[0] as Row).slice(0, 2),
     group.length,

@@ -6,7 +6,7 @@ async function viewOf(type: string, value: string, query: string): Promise<ViewS
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
   await session.run(`CREATE TABLE k.u (id int PRIMARY KEY, v ${type})`)
   await session.run(`INSERT INTO k.u (id, v) VALUES (1, '${value}')`)
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`)
   await session.run("WAIT FOR VIEW k.v")
   return session
 }

@@ -59,7 +59,7 @@ test.each([
      ${pick(["1", "2", "3", "blobAsInt(0x)"])}, ${pick(["null", "1.5", "1.50", "7"])})`
   const cluster = await start(4, [
     `CREATE TABLE k.t (id int PRIMARY KEY, a ${type}, b text, c int, n decimal)`,
-    `CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), min(n), avg(n) FROM k.t GROUP BY a, b, c
+    `CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n) AS sum_n, min(n) AS min_n, avg(n) AS avg_n FROM k.t GROUP BY a, b, c
      WITH CLUSTERING ORDER BY (b DESC, c ASC)`,
     "WAIT FOR VIEW k.v",
     ...Array.from({ length: 60 }, insert),

@@ -45,7 +45,7 @@ test.for(CASES.map((each, at) => [...each, at] as const))(
     for (const [index, join] of JOINS.entries()) {
       for (const [name, on] of Object.entries({ sliced: condition, plain: `(${condition}) IS TRUE` })) {
         await session.run(`CREATE MATERIALIZED VIEW k.${name}${index} AS
-        SELECT m.c, m.who, g.id, g.part FROM ${join} ON g.c = m.c AND ${on} WITH semantics = 'sql'`)
+        SELECT m.c, m.who, g.id, g.part FROM ${join} ON g.c = m.c AND ${on}`)
         const plan = JSON.stringify(await session.rows(`EXPLAIN SELECT * FROM k.${name}${index}`))
         expect(plan.includes("only the slices of g")).toBe(name === "sliced")
       }
@@ -85,10 +85,8 @@ test.for([
     session,
     [1, 2, 3].map((who) => `m (who, c, seen) VALUES (${who}, 1, 497)`),
   )
-  await session.run(`CREATE MATERIALIZED VIEW k.unread AS ${query} WITH semantics = 'sql'`)
-  await session.run(
-    "CREATE MATERIALIZED VIEW k.v AS SELECT who, sum(n)::int AS n FROM k.unread GROUP BY 1 WITH semantics = 'sql'",
-  )
+  await session.run(`CREATE MATERIALIZED VIEW k.unread AS ${query}`)
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT who, sum(n)::int AS n FROM k.unread GROUP BY 1")
   await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
   const { store } = session.cluster.node(1)
   for (const [write, n] of [
@@ -105,8 +103,7 @@ test.for([
 
 test("a bound with a bind marker has the value of each request", async () => {
   const session = await ViewSession.start(10)
-  const text = `PREVIEW SELECT count(y.p)::int AS n FROM k.t x LEFT JOIN k.t y ON y.a = x.a AND y.p >= x.b + ?::int
-    WITH semantics = 'sql'`
+  const text = "PREVIEW SELECT count(y.p)::int AS n FROM k.t x LEFT JOIN k.t y ON y.a = x.a AND y.p >= x.b + ?::int"
   for (const [offset, n] of [
     [5, 5],
     [0, 15],

@@ -11,7 +11,7 @@ import { ViewSession } from "../simulated/view-session.ts"
 test("a LEFT JOIN reads again between long runs of rows that fail ON, so that other requests can run", async () => {
   const session = await ViewSession.start(0)
   await session.run(
-    "CREATE MATERIALIZED VIEW k.v AS SELECT x.p, y.p AS q FROM k.t x LEFT JOIN k.t y ON x.a = y.a AND y.p > x.p + 147",
+    "CREATE MATERIALIZED VIEW k.v AS SELECT x.a, x.p, y.p AS q FROM k.t x LEFT JOIN k.t y ON x.a = y.a AND y.p > x.p + 147",
   )
   for (let p = 0; p < 150; p++) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, 1)`)
   await session.run("WAIT FOR VIEW k.v")

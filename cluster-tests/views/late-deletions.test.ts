@@ -10,9 +10,7 @@ test.each([
   ["", 1],
 ])("a deletion older than purged data is late only if a view has null entries (%#)", async (where, marks) => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
-  await session.run(
-    `CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t ${where} PRIMARY KEY (a, p) WITH semantics = 'sql'`,
-  )
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t ${where} PRIMARY KEY (a, p)`)
   const [table, writer, late] = [session.cluster.table("k", "t"), new MutationWriter(), new LateWrites()]
   writer.begin(Buffer.alloc(4), 0, 4)
   writer.beginUpdate(table.id)

@@ -106,7 +106,7 @@ test("a condition that can tell equal values apart does not move past their grou
     ["OVER (PARTITION BY d)", ""],
   ]) {
     const query = (where: string): string => `SELECT d, count(*) ${over} AS n FROM x ${where} ${groups}`
-    await create(session, `${query("")} WITH semantics = 'sql'`)
+    await create(session, `${query("")}`)
     expect((await session.rows(query("WHERE d IN (1.500, 2) OR d IS NULL OR d > 7"), ONE))[0]).toMatchObject({ n: 2 })
     await expect(session.run(query("WHERE CAST(d AS text) = '1.50'"), ONE)).rejects.toThrow("line 1")
   }
@@ -172,7 +172,7 @@ test("pages continue across a replacement, and a prepared statement ends with it
 
 test("the request continues as a read of the view: by an index, or as a transaction", async () => {
   const session = await start()
-  await create(session, `SELECT p, b, name ${JOIN} WITH semantics = 'sql'`)
+  await create(session, `SELECT p, b, name ${JOIN}`)
   await session.run("CREATE INDEX by_name ON v (name)")
   await session.run("WAIT FOR VIEW v")
   const query = `SELECT p ${JOIN} WHERE name = 1`
@@ -211,8 +211,7 @@ test("a view that 0.6.0 stored with the time 'now' answers no query, but one wit
     "SELECT * FROM (SELECT p, due FROM e UNION ALL SELECT p + 1, due FROM e) q WHERE due < 'now'",
     "SELECT p FROM e WHERE due IN ('now', '2000-01-01') EXCEPT SELECT id FROM g",
   ]
-  for (const [at, query] of [ofText, ...ofTimes].entries())
-    await create(session, `${query} WITH semantics = 'sql'`, "", `v${at}`)
+  for (const [at, query] of [ofText, ...ofTimes].entries()) await create(session, query, "", `v${at}`)
   await editSchema(session, (_, value) =>
     typeof value === "string" ? value.replaceAll(/'20[^']*T[^']*Z'/g, "'now'") : value,
   )
@@ -229,7 +228,7 @@ test("a view that 0.6.0 stored with the time 'now' answers no query, but one wit
 test("a computed query evaluates 'now' at each request", async () => {
   const session = await start()
   await session.run("CREATE TABLE e (p int PRIMARY KEY, due timestamp)")
-  await session.run("CREATE MATERIALIZED VIEW a AS SELECT p, due FROM e WITH semantics = 'sql'")
+  await session.run("CREATE MATERIALIZED VIEW a AS SELECT p, due FROM e")
   await session.run("WAIT FOR VIEW a")
   const query = "SELECT a.p FROM a JOIN g ON g.id = a.p WHERE a.due < 'now'"
   expect(await session.rows(query)).toEqual([])

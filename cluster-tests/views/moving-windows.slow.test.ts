@@ -205,7 +205,7 @@ test("groups that are compared with the clock include the null group", async () 
   const events = await Events.start({ nodes: 1 })
   await events.add([null, 0])
   await events.session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT at, max(id) AS id FROM k.events GROUP BY at
-    HAVING coalesce(max(at), '2000-01-01') < now() WITH semantics = 'sql'`)
+    HAVING coalesce(max(at), '2000-01-01') < now()`)
   expect(await events.read("v", "id")).toEqual(["0", "1"])
 })
 

@@ -13,11 +13,7 @@ async function run(session: ViewSession, ...texts: string[]): Promise<void> {
 
 async function start(query: string, options = "synchronous_updates = true", rows = 5): Promise<ViewSession> {
   const session = await ViewSession.start(rows)
-  await run(
-    session,
-    `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql' AND ${options}`,
-    "WAIT FOR VIEW k.v",
-  )
+  await run(session, `CREATE MATERIALIZED VIEW k.v AS ${query} WITH ${options}`, "WAIT FOR VIEW k.v")
   return session
 }
 
@@ -163,7 +159,7 @@ test.for([
   const ofTable = await answers("ALLOW FILTERING")
   await run(
     session,
-    `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT ENABLE QUERY REWRITE AS ${query} WITH semantics = 'sql'`,
+    `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT ENABLE QUERY REWRITE AS ${query}`,
     "WAIT FOR VIEW k.v",
   )
   expect(await answers("")).toEqual(ofTable)

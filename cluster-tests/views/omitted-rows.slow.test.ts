@@ -7,7 +7,7 @@ const BY_LENGTH = "SELECT count(DISTINCT repeat('x', b)) AS n FROM k.t"
 
 async function withView(query: string, factor = 2): Promise<ViewSession> {
   const session = await ViewSession.start(3, {}, factor)
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`)
   await session.run("WAIT FOR VIEW k.v")
   return session
 }

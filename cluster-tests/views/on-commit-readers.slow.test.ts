@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
-const TOP = "SELECT a, count(*) AS n FROM t GROUP BY a ORDER BY n DESC LIMIT 2 WITH semantics = 'sql'"
+const TOP = "SELECT a, count(*) AS n FROM t GROUP BY a ORDER BY n DESC LIMIT 2"
 const QUORUM = { consistency: CONSISTENCY.quorum }
 
 test.each([
@@ -44,10 +44,10 @@ test("the statement that makes a view need other data centres warns", async () =
 test("a later page waits only after a TRUNCATE or a switch, and then has all rows", async () => {
   const session = await ViewSession.start(20)
   await session.run("CREATE TABLE k.u (p int PRIMARY KEY, c int)")
-  const source = "MATERIALIZED VIEW k.sums AS SELECT a, sum(b) AS n FROM t GROUP BY a WITH semantics = 'sql'"
+  const source = "MATERIALIZED VIEW k.sums AS SELECT a, sum(b) AS n FROM t GROUP BY a"
   await session.run(`CREATE ${source}`)
   await session.run(
-    "CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS SELECT s.n, count(u.c) AS m FROM sums s LEFT JOIN u ON s.a = u.p GROUP BY s.n WITH semantics = 'sql'",
+    "CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS SELECT s.n, count(u.c) AS m FROM sums s LEFT JOIN u ON s.a = u.p GROUP BY s.n",
   )
   await session.run("WAIT FOR VIEW k.v")
   const rest = (await session.rows("SELECT * FROM k.v")).slice(1)

@@ -10,7 +10,7 @@ import { DirtyMarks } from "../../coordinator/views/stages/dirty-marks.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
-const JOIN = "SELECT g.name, count(*) AS n FROM t JOIN g ON g.id = t.a GROUP BY g.name WITH semantics = 'sql'"
+const JOIN = "SELECT g.name, count(*) AS n FROM t JOIN g ON g.id = t.a GROUP BY g.name"
 
 async function start(
   clause = "REFRESH ON COMMIT",
@@ -152,7 +152,7 @@ test.for(["REFRESH ON COMMIT", ""])("replicas that each missed a row of a join d
   const { cluster } = session
   for (const name of ["x", "y"]) await session.run(`CREATE TABLE k.${name} (id int PRIMARY KEY, c int)`)
   const query = "SELECT x.c, y.c AS d, count(*) AS n FROM t JOIN x ON x.id = t.a JOIN y ON y.id = t.a GROUP BY x.c, y.c"
-  await session.run(`CREATE MATERIALIZED VIEW k.v ${clause} AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v ${clause} AS ${query}`)
   await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true")
   await session.run("WAIT FOR VIEW k.v")
   await session.run("INSERT INTO k.t (p, a) VALUES (1, 1)")
@@ -195,9 +195,7 @@ test.for(["QUORUM", "ALL"])("a wait at %s covers an earlier large deletion, but 
 
 test("another view's count of omitted rows does not delay a wait", async () => {
   const session = await start("")
-  await session.run(
-    "CREATE MATERIALIZED VIEW k.w AS SELECT id, 1 / name AS q FROM g PRIMARY KEY (q, id) WITH semantics = 'sql'",
-  )
+  await session.run("CREATE MATERIALIZED VIEW k.w AS SELECT id, 1 / name AS q FROM g PRIMARY KEY (q, id)")
   await session.run("WAIT FOR ALL VIEWS IN k")
   session.cluster.node(1).parts.omittedRows.stop()
   await session.run("INSERT INTO k.g (id, name) VALUES (9, 0)")

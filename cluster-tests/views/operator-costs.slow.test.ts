@@ -100,7 +100,7 @@ test.for(everyNth(Object.keys(CASES), 3))("the rows read for a write and for a r
     grows,
   }: Case = typeof given === "string" ? { query: given } : given
   const shop = await Shop.start()
-  const create = `CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`
+  const create = `CREATE MATERIALIZED VIEW v AS ${query}`
   const plan = JSON.stringify(await shop.run(`EXPLAIN ${create}`))
   await shop.run(create)
   const costs: Record<"write" | "read", number>[] = []

@@ -22,6 +22,6 @@ test.each([
   ],
 ])("SELECT %s", async (query, key, timeConditions) => {
   await session.run("DROP MATERIALIZED VIEW IF EXISTS k.v")
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT ${query}`)
   expect(planTree(session.cluster.node(1).metadata.current().schema, "k", "v")).toMatchObject({ key, timeConditions })
 })

@@ -11,7 +11,7 @@ test.for([
     "INSERT INTO k.u (id, low) VALUES (1, 1)",
     "ALTER TABLE k.t ADD c int",
     "UPDATE k.t SET c = 1 WHERE p IN (0, 1)",
-    `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`,
+    `CREATE MATERIALIZED VIEW k.v AS ${query}`,
     "WAIT FOR VIEW k.v",
   ])
     await session.run(text)

@@ -66,8 +66,7 @@ test("any node continues a preview, and runs its query once", async () => {
 
 test("memory is bounded, and failed or abandoned previews give it back", async () => {
   const { cluster, session } = await start()
-  const large =
-    "PREVIEW SELECT DISTINCT repeat('x', 60000) || n || g FROM t, generate_series(1, 9) g WITH semantics = 'sql'"
+  const large = "PREVIEW SELECT DISTINCT repeat('x', 60000) || n || g FROM t, generate_series(1, 9) g"
   for (let round = 0; round < 3; round++)
     await expect(cluster.wait(session.send(large))).rejects.toThrow(/64 MiB.*restrict id of ks.t with/)
   const { prepared } = await cluster.wait(cluster.client(1).prepare("PREVIEW SELECT n FROM ks.t WHERE id IN (1, 2)"))

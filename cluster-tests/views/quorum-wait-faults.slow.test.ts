@@ -54,11 +54,11 @@ const VIEWS: Readonly<Record<string, View>> = {
 const REPAIRED_VIEWS: Readonly<Record<string, View>> = {
   ...VIEWS,
   with_nulls: {
-    query: "SELECT a, sum(b) AS total FROM k.t GROUP BY a WITH semantics = 'sql'",
+    query: "SELECT a, sum(b) AS total FROM k.t GROUP BY a",
     expected: ({ rows }) => totalsBy("a", [...rows.values()]),
   },
   united: {
-    query: "SELECT a, b FROM k.t WHERE a >= 0 UNION ALL SELECT a, kind FROM k.kinds WITH semantics = 'sql'",
+    query: "SELECT a, b FROM k.t WHERE a >= 0 UNION ALL SELECT a, kind FROM k.kinds",
     expected: ({ rows, kinds }) => [
       ...[...rows.values()].map(({ a, b }) => ({ a, b })),
       ...[...kinds].map(([a, b]) => ({ a, b })),

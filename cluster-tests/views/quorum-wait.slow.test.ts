@@ -190,7 +190,7 @@ test("it waits for a build and for dirty ranges", async () => {
 })
 
 test("it does not wait for an index that cannot be built", async () => {
-  const session = await startWithoutRepair("WITH semantics = 'sql'")
+  const session = await startWithoutRepair("")
   await kill(session, 3)
   await session.run("CREATE INDEX ON k.v (b)")
   await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 5)", QUORUM)

@@ -58,7 +58,7 @@ test.each([
     await session.run("CREATE TABLE k.s (p int PRIMARY KEY, a int)")
     for (const [name, query] of [
       ["by_a", "SELECT * FROM k.s PRIMARY KEY (a, p)"],
-      ["ranked", "SELECT a, count(*) AS n FROM k.s GROUP BY a ORDER BY n DESC LIMIT 3 WITH semantics = 'sql'"],
+      ["ranked", "SELECT a, count(*) AS n FROM k.s GROUP BY a ORDER BY n DESC LIMIT 3"],
     ]) {
       await session.run(`CREATE MATERIALIZED VIEW k.${name} REFRESH ON COMMIT AS ${query}`)
       await session.run(`WAIT FOR VIEW k.${name}`)
@@ -99,7 +99,7 @@ test("beside delayed updates, a view in stages is built as fast as without the l
     await session.cluster.sleep(1000)
     const ms = await timed(session, async () => {
       await session.run(
-        "CREATE MATERIALIZED VIEW k.ranked AS SELECT a, count(*) AS n FROM k.s GROUP BY a ORDER BY n DESC LIMIT 3 WITH semantics = 'sql' AND aggregation = 'entries'",
+        "CREATE MATERIALIZED VIEW k.ranked AS SELECT a, count(*) AS n FROM k.s GROUP BY a ORDER BY n DESC LIMIT 3 WITH aggregation = 'entries'",
       )
       await session.run("WAIT FOR VIEW k.ranked")
     })

@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 async function create(query: string): Promise<string> {
   const view = `k.v${views++}`
-  await session.run(`CREATE MATERIALIZED VIEW ${view} AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW ${view} AS ${query}`)
   await session.run(`WAIT FOR VIEW ${view}`)
   return view
 }
@@ -67,7 +67,7 @@ test.for([
 
 test("CREATE names the key of a join, unless it is written", async () => {
   const warningsOf = async (key: string): Promise<unknown> =>
-    (await session.run(`CREATE MATERIALIZED VIEW k.v${views++} AS ${HISTORY} ${key} WITH semantics = 'sql'`)).warnings
+    (await session.run(`CREATE MATERIALIZED VIEW k.v${views++} AS ${HISTORY} ${key}`)).warnings
   expect(await warningsOf("")).toEqual([expect.stringContaining("has PRIMARY KEY (author, channel, id)")])
   expect(await warningsOf("PRIMARY KEY (channel, id)")).toEqual([])
 })

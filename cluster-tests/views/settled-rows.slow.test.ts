@@ -11,9 +11,7 @@ const QUERY = "SELECT a, b, sum(x) AS total FROM k.r GROUP BY a, b"
 async function start(tableOptions = "") {
   const session = await ViewSession.start(0, { warned() {}, configure: () => ({ autoRepair: false }) })
   await session.run(`CREATE TABLE k.r (p int, c int, a int, b int, x int, PRIMARY KEY (p, c)) ${tableOptions}`)
-  await session.run(
-    `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT ENABLE QUERY REWRITE AS ${QUERY} WITH semantics = 'sql'`,
-  )
+  await session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT ENABLE QUERY REWRITE AS ${QUERY}`)
   await session.run("WAIT FOR VIEW k.v")
   for (const { parts } of session.cluster.running) parts.hints.isEnabled = false
   const repairs = vi.spyOn(ReadReconciler.prototype, "read")

@@ -26,12 +26,12 @@ test.for(CASES)("%s, with payments keyed by %s", async ([query, key]) => {
   const session = await ViewSession.start(0, { nodes: 1, sizes: DEFAULT_SIZES, warned: () => undefined }, 1)
   await session.run("CREATE TABLE k.sales (id int PRIMARY KEY)")
   await session.run(`CREATE TABLE k.paid (id int, sale int, PRIMARY KEY (${key}))`)
-  const { warnings } = await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`)
+  const { warnings } = await session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`)
   const needsCure = warnings.some((text) => text.includes("selects * from this one"))
   expect(needsCure).toBe(!SPELLINGS[query]!.includes(key))
   const { create_statement: described } = await session.one("DESCRIBE MATERIALIZED VIEW k.v")
   for (const text of ["DROP MATERIALIZED VIEW k.v", described as string]) await session.run(text)
-  if (needsCure) await session.run("CREATE MATERIALIZED VIEW k.cured AS SELECT * FROM k.v WITH semantics = 'sql'")
+  if (needsCure) await session.run("CREATE MATERIALIZED VIEW k.cured AS SELECT * FROM k.v")
 
   const insert = async (rows: readonly string[]): Promise<void> => {
     await session.run(`BEGIN UNLOGGED BATCH ${rows.map((row) => `INSERT INTO k.${row};`).join(" ")} APPLY BATCH`)

@@ -8,7 +8,7 @@ import { holdRecompilation, omitStamps } from "../simulated/previous-release.ts"
 const HOUR = "extract(hour FROM to_timestamp(b) AT TIME ZONE 'Asia/Tokyo')::int"
 
 async function create(session: ViewSession, name: string, query: string): Promise<void> {
-  await session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query} WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query}`)
   await session.run(`WAIT FOR VIEW k.${name}`)
 }
 
@@ -86,7 +86,7 @@ test("CREATE warns of two conversions of a column whose kind is not stated", asy
   await session.run("CREATE TABLE k.u (p int PRIMARY KEY, at timestamp)")
   for (const [at, time] of ["at", "at::timestamp", "at::timestamptz"].entries()) {
     const query = `SELECT (${time} AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo')::date AS day, count(*) FROM k.u GROUP BY 1`
-    const { warnings } = await session.run(`CREATE MATERIALIZED VIEW k.v${at} AS ${query} WITH semantics = 'sql'`)
+    const { warnings } = await session.run(`CREATE MATERIALIZED VIEW k.v${at} AS ${query}`)
     expect(warnings.some((text) => text.includes("twice"))).toBe(time === "at")
   }
 })

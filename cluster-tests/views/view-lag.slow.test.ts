@@ -4,8 +4,6 @@ import { MAX_LAG_MS } from "../../coordinator/views/outbox/view-lag.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "../simulated/view-session.ts"
 
-const SQL = "WITH semantics = 'sql'"
-
 async function start(nodes: number, maxObligationsInMemory = 200_000): Promise<ViewSession> {
   const options = { nodes, warned: () => undefined, configure: () => ({ tuning: { maxObligationsInMemory } }) }
   const session = await ViewSession.start(0, options, Math.min(nodes, 3))
@@ -54,11 +52,11 @@ test.each([1, 3, 5])(
 test.each(["*", "k.grouped", "k.staged", "k.joined"])("%s lags, and no synchronous view does", async (name) => {
   const session = await start(3)
   const sums = "SELECT a, sum(b) AS total FROM k.t GROUP BY a"
-  await create(session, "grouped", `AS ${sums} ${SQL}`)
-  await create(session, "staged", `AS SELECT a, total FROM k.grouped PRIMARY KEY (total, a) ${SQL}`)
-  await create(session, "joined", `AS SELECT x.p, y.p AS q FROM k.t x JOIN k.t y ON x.a = y.b ${SQL}`)
-  await create(session, "current", `REFRESH ON COMMIT AS ${sums} ${SQL}`)
-  await create(session, "ranked", `REFRESH ON COMMIT AS ${sums} ORDER BY total DESC LIMIT 5 ${SQL}`)
+  await create(session, "grouped", `AS ${sums}`)
+  await create(session, "staged", "AS SELECT a, total FROM k.grouped PRIMARY KEY (total, a)")
+  await create(session, "joined", "AS SELECT x.p, y.p AS q FROM k.t x JOIN k.t y ON x.a = y.b")
+  await create(session, "current", `REFRESH ON COMMIT AS ${sums}`)
+  await create(session, "ranked", `REFRESH ON COMMIT AS ${sums} ORDER BY total DESC LIMIT 5`)
   session.cluster.laggingViews = [name, "k.current", "k.ranked"]
   await insert(session, 1)
   const lagging = name === "*" ? "staged" : name.slice(2)
@@ -112,7 +110,7 @@ test("a partial entry right after healing does not replace the node's own held e
 test("the status leaves a node that is cut off out of what a quorum sees", async () => {
   const session = await start(3)
   const { cluster } = session
-  await create(session, "ranked", `AS SELECT a, sum(b) AS total FROM k.t GROUP BY a ORDER BY total DESC LIMIT 5 ${SQL}`)
+  await create(session, "ranked", "AS SELECT a, sum(b) AS total FROM k.t GROUP BY a ORDER BY total DESC LIMIT 5")
   const expectAll = async (node: number, columns: object): Promise<void> =>
     expect(
       await session.rows("SELECT * FROM system_views.view_status", { consistency: CONSISTENCY.one }, node),

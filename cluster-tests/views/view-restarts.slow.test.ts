@@ -65,7 +65,7 @@ test.for([false, true])("a row enters the null group by expiry after a restart (
   const session = await startTotals(1, 10, ONE_NODE)
   const counts = "SELECT a, count(*) AS n FROM k.t GROUP BY a"
   await session.run("UPDATE k.t USING TTL 30 SET a = 0 WHERE p = 0")
-  await session.run(`CREATE MATERIALIZED VIEW k.top AS ${counts} ORDER BY n LIMIT 1 WITH semantics = 'sql'`)
+  await session.run(`CREATE MATERIALIZED VIEW k.top AS ${counts} ORDER BY n LIMIT 1`)
   await session.run("WAIT FOR VIEW k.top")
   await (isClean ? stopCleanly(session) : session.cluster.kill(1))
   await session.cluster.restart(1)

@@ -22,7 +22,7 @@ test.for<[string, Record<string, string>]>([
   const session = await ViewSession.start(1, { nodes: 1 }, 1)
   await session.run(`CREATE TABLE k.z (p int, x double, y double, c int, PRIMARY KEY (${key}))`)
   for (const row of ROWS) await session.run(`INSERT INTO k.z (p, x, y, c) VALUES (1, ${row})`)
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.z WITH semantics = 'sql'")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.z")
   await session.run("WAIT FOR VIEW k.v")
   const read = (rest: string): Promise<string> =>
     session.rows(`SELECT c FROM k.v WHERE p = 1 AND ${rest}`).then((rows) => rows.map(({ c }) => c).join(), String)

@@ -39,15 +39,15 @@ export function drawLayout(site: Site): Layout {
       ...(kind === "staged"
         ? [
             `CREATE MATERIALIZED VIEW ks.minutes AS SELECT device, date_trunc('minute', ts) AS minute, sum(value) AS total
-               FROM ks.readings GROUP BY 1, 2 WITH semantics = 'sql'`,
+               FROM ks.readings GROUP BY 1, 2`,
           ]
         : []),
     ],
     hoursView: (untilHours) =>
       `MATERIALIZED VIEW ks.open_hours AS SELECT device, ${select} GROUP BY 1, 2 ${key}
-         WITH semantics = 'sql' AND fills = {'table': 'hours', 'until': '${untilHours}h'} ${ordered} ${aggregation()}`,
+         WITH fills = {'table': 'hours', 'until': '${untilHours}h'} ${ordered} ${aggregation()}`,
     daysView: `MATERIALIZED VIEW ks.open_days AS
       SELECT device, date_trunc('day', hour) AS day, CAST(sum(total) AS bigint) AS total FROM ks.hours GROUP BY 1, 2
-      WITH semantics = 'sql' AND fills = {'table': 'days', 'until': '${DAYS_UNTIL_HOURS}h'} ${aggregation()}`,
+      WITH fills = {'table': 'days', 'until': '${DAYS_UNTIL_HOURS}h'} ${aggregation()}`,
   }
 }
