@@ -75,7 +75,7 @@ const SCHEMA = [
   }),
   // Two cells decide this view's key, so the replicas compare their rows (coordinator/writes/row-settlement.ts).
   "CREATE TABLE bench.settled (pk text PRIMARY KEY, k1 text, k2 text, c0 text)",
-  "CREATE MATERIALIZED VIEW bench.pairs AS SELECT * FROM bench.settled PRIMARY KEY (k1, k2, pk) WITH synchronous_updates = true",
+  "CREATE MATERIALIZED VIEW bench.pairs AS SELECT * FROM bench.settled WHERE k1 IS NOT NULL AND k2 IS NOT NULL PRIMARY KEY (k1, k2, pk) WITH synchronous_updates = true",
 ]
 
 /** The result of one run. Printed as JSON; property names are part of the output format. */

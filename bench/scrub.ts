@@ -77,7 +77,10 @@ async function measureAll(
   await insert(rows)
   console.log(`${rows} rows of ${bytes} bytes`)
   await measure("build", () =>
-    run("CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows PRIMARY KEY (k, pk)", WAIT),
+    run(
+      "CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows WHERE k IS NOT NULL PRIMARY KEY (k, pk)",
+      WAIT,
+    ),
   )
   await pauseScrubs(address)
   await untilIdle(nodes, IDLE_SECONDS)

@@ -35,8 +35,8 @@ const SCHEMA = [
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   "CREATE TABLE bench.scores (player int PRIMARY KEY, game int, points int)",
   "CREATE TABLE bench.board (game int, player int, points int, PRIMARY KEY (game, player))",
-  "CREATE MATERIALIZED VIEW bench.by_game AS SELECT * FROM bench.scores PRIMARY KEY (game, player)",
-  "CREATE MATERIALIZED VIEW bench.totals AS SELECT game, sum(points) AS points FROM bench.scores GROUP BY game",
+  "CREATE MATERIALIZED VIEW bench.by_game AS SELECT * FROM bench.scores WHERE game IS NOT NULL PRIMARY KEY (game, player)",
+  "CREATE MATERIALIZED VIEW bench.totals AS SELECT game, sum(points)::int AS points FROM bench.scores WHERE game IS NOT NULL GROUP BY game",
   "WAIT FOR VIEW bench.by_game",
   "WAIT FOR VIEW bench.totals",
 ]

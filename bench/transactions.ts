@@ -34,7 +34,7 @@ const TABLES = {
   accounts: [`CREATE TABLE bench.accounts ${COLUMNS} WITH transactional_mode = 'full'`],
   viewed: [
     `CREATE TABLE bench.viewed ${COLUMNS} WITH transactional_mode = 'full'`,
-    "CREATE MATERIALIZED VIEW bench.totals REFRESH ON COMMIT AS SELECT branch, sum(balance) AS total FROM bench.viewed GROUP BY branch",
+    "CREATE MATERIALIZED VIEW bench.totals REFRESH ON COMMIT AS SELECT branch, sum(balance) AS total FROM bench.viewed WHERE branch IS NOT NULL GROUP BY branch",
     "WAIT FOR VIEW bench.totals",
   ],
 } as const

@@ -45,7 +45,9 @@ class ViewsBench {
     const keys = ["product", "amount"]
     for (let round = 0; round < this.#rounds; round++) {
       await this.#once("build of two views", () =>
-        this.#createViews(keys.map((key) => [`by_${key}`, `* FROM bench.built PRIMARY KEY (${key}, id)`])),
+        this.#createViews(
+          keys.map((key) => [`by_${key}`, `* FROM bench.built WHERE ${key} IS NOT NULL PRIMARY KEY (${key}, id)`]),
+        ),
       )
       for (const key of keys) await this.#client.execute(`DROP MATERIALIZED VIEW bench.by_${key}`)
     }
@@ -53,8 +55,8 @@ class ViewsBench {
 
   async write(): Promise<void> {
     const views = {
-      plain: "* FROM bench.plain PRIMARY KEY (product, id)",
-      summed: `${AGGREGATES} FROM bench.summed GROUP BY product`,
+      plain: "* FROM bench.plain WHERE product IS NOT NULL PRIMARY KEY (product, id)",
+      summed: `${AGGREGATES} FROM bench.summed WHERE product IS NOT NULL GROUP BY product`,
     }
     for (const [name, definition] of Object.entries(views)) {
       await this.#client.execute(`CREATE TABLE bench.${name} (${COLUMNS}, PRIMARY KEY (id))`)
@@ -75,7 +77,7 @@ class ViewsBench {
     await this.#client.execute(`CREATE TABLE bench.sales (${COLUMNS}, PRIMARY KEY (product, id))`)
     await this.#insert("sales", `s${rows},i1,i1000000`, rows)
     await this.#createViews([["totals", `${AGGREGATES} FROM bench.sales GROUP BY product`]])
-    const query = "SELECT count, sum_amount, avg_amount, min_amount, max_amount FROM bench.totals WHERE product = 0"
+    const query = "SELECT count, sum, avg, min, max FROM bench.totals WHERE product = 0"
     const answer = async (text: string, consistency: number): Promise<string> =>
       (await this.#client.execute(text, [], { consistency })).first().values().join()
     await this.#once("first read of the group, at ALL", () => answer(query, all))
@@ -131,7 +133,7 @@ class ViewsBench {
     await this.#load("UPDATE bench.checked SET other = 'moved' WHERE id = ?", `k${CHECKED_ROWS}`, 100, 1, 1)
     await run("refresh after 100 moved rows", "REFRESH MATERIALIZED VIEW bench.checked_view")
     await this.#once("20 s without a scrub", () => sleep(20_000))
-    await this.#createViews([["scrubbed", "* FROM bench.checked PRIMARY KEY (other, id)"]])
+    await this.#createViews([["scrubbed", "* FROM bench.checked WHERE other IS NOT NULL PRIMARY KEY (other, id)"]])
     const scrubs =
       "SELECT job_id FROM system_views.view_jobs WHERE kind = 'scrub' AND state = 'running' ALLOW FILTERING"
     for (let left = 120; left > 0 && (await this.#client.execute(scrubs)).rows.length === 0; left--) await sleep(1000)
@@ -144,7 +146,9 @@ class ViewsBench {
   async #createChecked(name: string, options: string): Promise<void> {
     await this.#client.execute(`CREATE TABLE bench.${name} (id text PRIMARY KEY, other text, a text, b text)`)
     await this.#fillChecked(name)
-    await this.#createViews([[`${name}_view`, `* FROM bench.${name} PRIMARY KEY (other, id) ${options}`]])
+    await this.#createViews([
+      [`${name}_view`, `* FROM bench.${name} WHERE other IS NOT NULL PRIMARY KEY (other, id) ${options}`],
+    ])
   }
 
   #fillChecked(name: string): Promise<LoadResult> {

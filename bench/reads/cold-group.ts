@@ -19,7 +19,7 @@ export const workload: ReadsWorkload = {
     await bench.nodetool("flush")
     await bench.restart(0)
     await bench.settle()
-    const readGroup = () => bench.execute("SELECT count, sum_amount FROM bench.totals WHERE shop = 0")
+    const readGroup = () => bench.execute("SELECT count, sum FROM bench.totals WHERE shop = 0")
     const readRow = () => bench.execute("SELECT * FROM bench.sales WHERE id = 'u000000000'")
     await readRow()
     const first = bench.once("first read of the group", readGroup)

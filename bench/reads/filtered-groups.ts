@@ -1,5 +1,6 @@
 // Filters 3,000 products by their revenue in WHERE, over 300,000 sales, beside the same query on a table keyed by product.
 import { deepStrictEqual, ok } from "node:assert"
+import type { types } from "cassandra-driver"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
 const SUMMARY = "SELECT product, count(*) AS sales, sum(amount) AS revenue FROM bench.sales GROUP BY product"
@@ -20,6 +21,11 @@ export const workload: ReadsWorkload = {
     await bench.repeated("the view", ofView)
     await bench.repeated("the table", ofTable)
     ok(first.length > 0)
-    deepStrictEqual(first, await ofTable())
+    deepStrictEqual(linesOf(first), linesOf(await ofTable()))
   },
+}
+
+/** The view's sums are wider than the table's, and its groups have another order. */
+function linesOf(rows: readonly types.Row[]): string[] {
+  return rows.map((row) => row.values().join()).sort()
 }

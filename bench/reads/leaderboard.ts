@@ -42,7 +42,7 @@ export const workload: ReadsWorkload = {
     await bench.repeated("top 10 after the writes", () => top(bench))
     const totals = await bench.execute("SELECT sum(points) AS total FROM bench.scores GROUP BY player")
     deepStrictEqual(
-      (await top(bench)).map(({ total }) => total),
+      (await top(bench)).map(({ total }) => Number(total)),
       totals
         .map(({ total }) => total)
         .sort((a, b) => b - a)
@@ -61,10 +61,10 @@ async function promoteLast(bench: ReadsBench, game: number): Promise<number> {
   await sleep(game * 7)
   const before = await top(bench)
   const { player, total } = before.at(-1)!
-  const best = before[0]!["total"] + 1
+  const best = Number(before[0]!["total"]) + 1
   const startMs = performance.now()
-  await bench.client.execute(INSERT, [player, game, best - total], OPTIONS)
-  while ((await top(bench))[0]?.["total"] !== best) {
+  await bench.client.execute(INSERT, [player, game, best - Number(total)], OPTIONS)
+  while (Number((await top(bench))[0]?.["total"]) !== best) {
     ok(performance.now() - startMs < MAX_DELAY_MS, "the leaderboard did not follow a write")
     await sleep(2)
   }

@@ -27,7 +27,7 @@ export const workload: ReadsWorkload = {
         await bench.execute(WAIT)
         const rows = await bench.execute(`SELECT category, total FROM bench.revenue WHERE category IN (${from}, ${to})`)
         deepStrictEqual(
-          rows.map((row) => row.values()),
+          rows.map((row) => row.values().map(Number)),
           [[to, sales * AMOUNT]],
         )
         ;[from, to] = [to, from]

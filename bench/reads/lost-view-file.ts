@@ -20,7 +20,9 @@ export const workload: ReadsWorkload = {
     const isRepaired = async (): Promise<boolean> =>
       (await bench.execute("SELECT * FROM system_views.view_status"))[0]!["staleness_bound_ms"] !== null
     await bench.execute("CREATE TABLE bench.items (id text PRIMARY KEY, owner int, name text)")
-    await bench.execute("CREATE MATERIALIZED VIEW bench.by_owner AS SELECT * FROM bench.items PRIMARY KEY (owner, id)")
+    await bench.execute(
+      "CREATE MATERIALIZED VIEW bench.by_owner AS SELECT * FROM bench.items WHERE owner IS NOT NULL PRIMARY KEY (owner, id)",
+    )
     const query = "INSERT INTO bench.items (id, owner, name) VALUES (?, ?, ?)"
     await bench.fill({ query, values: `s${rows},i300,b34` }, rows)
     await bench.nodetool("flush")

@@ -21,7 +21,7 @@ export const workload: ReadsWorkload = {
       await bench.execute(`UPDATE bench.orders SET amount = ${++amount} WHERE id = 'u000000000'`)
       // Waiting for idle nodes as well would cost more CPU time than the update.
       await bench.execute("WAIT FOR VIEW bench.best USING TIMEOUT 9m")
-      const totals = (await bench.execute("SELECT total FROM bench.best")).map(({ total }) => total)
+      const totals = (await bench.execute("SELECT total FROM bench.best")).map(({ total }) => Number(total))
       deepStrictEqual(totals, [orders - 1 + amount])
     }
     for (const [name, query] of Object.entries(RANKINGS)) {

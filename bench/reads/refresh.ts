@@ -2,7 +2,8 @@
 import { deepStrictEqual } from "node:assert"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
-const DEFINITION = "AS SELECT * FROM bench.items PRIMARY KEY (owner, id) WITH refresh = 'on_demand'"
+const DEFINITION =
+  "AS SELECT * FROM bench.items WHERE owner IS NOT NULL PRIMARY KEY (owner, id) WITH refresh = 'on_demand'"
 const REFRESH = "REFRESH MATERIALIZED VIEW bench.by_owner"
 
 export const workload: ReadsWorkload = {

@@ -32,7 +32,7 @@ export const workload: ReadsWorkload = {
       for (const { product, amount } of await bench.execute(`SELECT product, amount FROM ${table}`))
         totals.set(product, (totals.get(product) ?? 0) + amount)
       deepStrictEqual(
-        ranked.map(({ total }) => total),
+        ranked.map(({ total }) => Number(total)),
         [...totals.values()].sort((a, b) => b - a).slice(0, 10),
       )
     }

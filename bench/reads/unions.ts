@@ -2,7 +2,8 @@
 import { strictEqual } from "node:assert"
 import type { ReadsWorkload } from "../reads-bench.ts"
 
-const branch = (table: string): string => `SELECT owner, at, '${table}' AS kind, id FROM bench.${table}`
+const branch = (table: string): string =>
+  `SELECT owner, at, '${table}' AS kind, id FROM bench.${table} WHERE owner IS NOT NULL AND at IS NOT NULL`
 const TABLES = ["posts", "photos"]
 const VIEWS = { plain: ["posts"], merged: TABLES }
 
