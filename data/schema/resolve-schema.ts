@@ -212,7 +212,6 @@ export function resolveSchema(
   let version: string | undefined
   const schema: Schema = {
     keyspaces,
-    ...(descriptor.viewSemantics === undefined ? {} : { viewSemantics: descriptor.viewSemantics }),
     // Computed lazily, because a node that catches up on the metadata log never uses most versions.
     get version() {
       return (version ??= schemaVersion(descriptor))

@@ -265,7 +265,7 @@ export interface SchemaDescriptor {
   readonly keyspaces: readonly KeyspaceDescriptor[]
   /** The id that the next table will get, starting at FIRST_USER_TABLE. */
   readonly nextTableId: TableId
-  /** The default semantics of new views. Absent for 'cql'. */
+  /** Has no effect. Releases up to 0.8.0 take the default for new views from it, so schema changes must keep it. */
   readonly viewSemantics?: "sql"
 }
 
@@ -402,8 +402,6 @@ export interface Schema {
    * version.
    */
   readonly version: string
-  /** As in SchemaDescriptor. */
-  readonly viewSemantics?: "sql"
   tableById(id: TableId): TableSchema | null
   table(keyspace: string, name: string): TableSchema | null
 }

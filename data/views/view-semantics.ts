@@ -1,5 +1,5 @@
 // The semantics of a view. Descriptors store only 'sql'.
-import type { SchemaDescriptor, TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../schema/schema.ts"
+import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../schema/schema.ts"
 
 export const VIEW_SEMANTICS: readonly ViewSemantics[] = ["cql", "sql"]
 
@@ -9,15 +9,6 @@ export const ONLY_SQL_VIEWS =
 
 export function semanticsOf(view: ViewDescriptor | null): ViewSemantics {
   return view?.semantics ?? "cql"
-}
-
-export function defaultSemantics({ viewSemantics }: Pick<SchemaDescriptor, "viewSemantics">): ViewSemantics {
-  return viewSemantics ?? "cql"
-}
-
-export function withDefaultSemantics(schema: SchemaDescriptor, semantics: ViewSemantics): SchemaDescriptor {
-  const { viewSemantics: _, ...rest } = schema
-  return semantics === "sql" ? { ...rest, viewSemantics: semantics } : rest
 }
 
 /** Whether the view has a stamp (`featureLevel`), and has not kept the plan of a view without one. */
