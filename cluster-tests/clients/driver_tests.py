@@ -325,7 +325,8 @@ def test_views_of_every_kind():
     assert sorted(tables["orders"].views) == ["computed", "grouped", "nested", "whole"] and list(tables["customers"].views) == ["joined"]
     for name, view in {**tables["orders"].views, **tables["customers"].views}.items():
         until(lambda: session.execute("SELECT * FROM " + name).one() is not None, "a row in " + name)
-        assert list(view.columns) == session.execute("SELECT * FROM " + name).column_names, name
+        unselected = {"joined": ["customer", "id"], "whole": ["scope"]}.get(name, [])
+        assert sorted(view.columns) == sorted(unselected + session.execute("SELECT * FROM " + name).column_names), name
 
 
 def test_schema_events():

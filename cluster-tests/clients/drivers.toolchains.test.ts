@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildGo, buildJava, buildRust, missing } from "./program-builds.ts"
 import { runProgram } from "./program-run.ts"
-import { ROW_OF_VIEW, everyView } from "./every-view.ts"
+import { COLUMNS_OF_VIEW, everyView } from "./every-view.ts"
 
 const SCHEMA = [
   "DROP KEYSPACE IF EXISTS shop",
@@ -37,7 +37,7 @@ const SCHEMA = [
 const LINES = [
   "people: id, name, town",
   "people_by_town: a view of people",
-  ...Object.entries(ROW_OF_VIEW).map(([name, row]) => `view ${name}: ${Object.keys(row).join(", ")}`),
+  ...Object.entries(COLUMNS_OF_VIEW).map(([name, columns]) => `view ${name}: ${columns.join(", ")}`),
   "address: street, zips",
   "people_by_name: an index of name",
   "values of row 1: 25 alike, 0 null",

@@ -12,9 +12,18 @@ export function everyView(keyspace: string): string[] {
 
 /** The single row that each view holds, with its columns in the order of SELECT *. */
 export const ROW_OF_VIEW = {
-  computed: { digit: 3, nr: 7, twice: 46 },
+  computed: { nr: 7, digit: 3, twice: 46 },
   grouped: { digit: 3, sum: 46 },
-  joined: { customer: 1, id: 7, name: "Ann" },
-  nested: { twice: 46, nr: 7 },
-  whole: { scope: "all", sum: 23 },
+  joined: { name: "Ann" },
+  nested: { nr: 7, twice: 46 },
+  whole: { sum: 23 },
+}
+
+/** The columns in drivers' metadata. The key comes first, even if the view does not select it. */
+export const COLUMNS_OF_VIEW: Readonly<Record<string, readonly string[]>> = {
+  computed: ["digit", "nr", "twice"],
+  grouped: ["digit", "sum"],
+  joined: ["customer", "id", "name"],
+  nested: ["twice", "nr"],
+  whole: ["scope", "sum"],
 }

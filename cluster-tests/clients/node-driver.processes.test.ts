@@ -2,7 +2,7 @@
 import { Client, type metadata, errors, policies, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
-import { ROW_OF_VIEW, everyView } from "./every-view.ts"
+import { COLUMNS_OF_VIEW, ROW_OF_VIEW, everyView } from "./every-view.ts"
 
 const { consistencies, responseErrorCodes } = types
 const prepare = { prepare: true }
@@ -237,12 +237,14 @@ test("pages through a LEFT JOIN whose clustering column is null", async () => {
 test("metadata and rows of views of every kind", async () => {
   for (const statement of everyView("js")) await client.execute(statement)
   for (const [name, row] of Object.entries(ROW_OF_VIEW)) {
-    expect((await viewMetadata(name)).columns.map((column) => column.name).sort()).toEqual(Object.keys(row).sort())
+    expect((await viewMetadata(name)).columns.map((column) => column.name).sort()).toEqual(
+      COLUMNS_OF_VIEW[name]!.toSorted(),
+    )
     await expect
       .poll(async () => ({ ...(await client.execute(`SELECT * FROM ${name}`, [], prepare)).first() }), {
         timeout: 30_000,
       })
-      .toEqual(row)
+      .toEqual("sum" in row ? { ...row, sum: types.Long.fromNumber(row.sum) } : row)
   }
 })
 
