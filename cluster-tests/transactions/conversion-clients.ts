@@ -142,7 +142,7 @@ export class ConversionClients {
         cluster.client(number).query(text, { consistency, serialConsistency }),
         killed(),
       ])
-      return result && result.rows.map((row) => row.map((cell) => cell?.readInt32BE(cell.length - 4) ?? NaN))
+      return result && result.rows.map((row) => row.map((cell) => (cell === null ? NaN : integerOf(cell))))
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       this.#lastError = error.message
@@ -170,4 +170,8 @@ export class ConversionClients {
     this.#history[at] = { ...unknown, text: `${text} -> ${row.join()}`, respondedMs: clock.monotonicMs(), apply }
     return row
   }
+}
+
+function integerOf(cell: Buffer): number {
+  return cell.length === 8 ? Number(cell.readBigInt64BE()) : cell.readIntBE(0, cell.length)
 }

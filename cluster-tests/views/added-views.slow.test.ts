@@ -144,7 +144,7 @@ test("a later view with the same meaning serves the queries that its key suits",
 test("a view keeps its place until its option is switched off, and DESCRIBE keeps the order", async () => {
   const session = await start()
   const answer = async (): Promise<string[]> => answerOf(await session.run(MEANS, ONE))
-  await session.run(`CREATE MATERIALIZED VIEW a REFRESH ON COMMIT AS ${SUMS}`)
+  await session.run(`CREATE MATERIALIZED VIEW a AS ${SUMS}`)
   await create(session, MEANS)
   const expected = await answer()
   for (const text of [
@@ -170,7 +170,7 @@ test("views without a recorded order are preferred by ON COMMIT and by name, and
   await create(session, MEANS, "", "w")
   await create(session, MEANS)
   await forgetOrder(session)
-  await create(session, MEANS, "REFRESH ON COMMIT", "a")
+  await create(session, MEANS, "", "a")
   await create(session, SUMS)
   expect(await servingView(session)).toBe("v")
   await create(session, MEANS, "REFRESH ON COMMIT", "w")

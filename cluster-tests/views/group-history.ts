@@ -62,9 +62,9 @@ const AGGREGATES = [
   "max(t)",
   "sum(q)",
   "sum(n * x)",
-  "max(n) - min(n)",
+  "max(n)::bigint - min(n)",
   "max(writetime(t))",
-  "sum(cast(x AS float))",
+  "sum(cast(d AS float))",
 ]
 /** Aggregates that tables lack. Many of the arguments gain a value when a cell expires. */
 const SQL_AGGREGATES = [
@@ -82,6 +82,8 @@ const SQL_AGGREGATES = [
   "sum(greatest(n, q))",
   "max(concat(t, n))",
 ]
+/** The view on which the other views' queries are run for comparison. A read of the table would aggregate as CQL does. */
+const COPY = "copy"
 const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
 const ROWS_PER_PARTITION = 24
 const MAX_TTL_SECONDS = 12
@@ -103,12 +105,9 @@ export class GroupHistory {
   readonly #environment: Environment
   readonly #random: Random
   readonly #views: readonly Definition[]
-  /** The table or view on which the views' queries are run for comparison. */
-  readonly #queried: string
   #timestamp = 1000
 
   private constructor(cluster: SimulatedCluster, environment: Environment, random: Random, usesSql: boolean) {
-    this.#queried = usesSql ? "copy" : "base"
     this.#cluster = cluster
     this.#environment = environment
     this.#random = random
@@ -141,7 +140,7 @@ export class GroupHistory {
     await history.#rows(
       "CREATE TABLE k.base (p int, q int, a int, b int, n int, x double, d decimal, t text, PRIMARY KEY (p, q))",
     )
-    if (usesSql) await history.#rows("CREATE MATERIALIZED VIEW k.copy AS SELECT * FROM k.base PRIMARY KEY (p, q)")
+    await history.#rows(`CREATE MATERIALIZED VIEW k.${COPY} AS SELECT * FROM k.base PRIMARY KEY (p, q)`)
     for (const view of history.#views) {
       await history.#rows(createText(view))
       for (let row = 0; row < ROWS_PER_PARTITION; row++) await history.#rows(history.#statement(true))
@@ -194,7 +193,7 @@ export class GroupHistory {
     const { name, groupBy, aggregates, where, minRows } = view
     const node = this.#pick(this.#environment.nodes)
     const groups = groupBy.reduce<string[][]>(
-      (all, column) => all.flatMap((key) => [0, 1].map((n) => [...key, `${column} = ${n}`])),
+      (all, column) => all.flatMap((key) => ["= 0", "= 1", "IS NULL"].map((test) => [...key, `${column} ${test}`])),
       [[]],
     )
     const select = `SELECT ${[...groupBy, ...aggregates.map((_, index) => `v${index}`)].join(", ")} FROM k.${name}`
@@ -205,7 +204,7 @@ export class GroupHistory {
       return rows.toSorted()
     }
     const query = (key: string[]): string =>
-      `SELECT ${[...groupBy, ...aggregates].join(", ")} FROM k.${this.#queried} ${whereText([...key, ...where])} ${having} ALLOW FILTERING`
+      `SELECT ${[...groupBy, ...aggregates].join(", ")} FROM k.${COPY} ${whereText([...key, ...where])} ${having} ALLOW FILTERING`
     const expected = await eachGroup(query, CONSISTENCY.all)
     const named = await eachGroup((key) => `${select} ${whereText(key)}`, this.#pick(LEVELS))
     const scanned = (await this.#rows(select, this.#pick(LEVELS), node, 1 + this.#random.below(3))).toSorted()
@@ -219,7 +218,7 @@ export class GroupHistory {
     const nowSeconds = Math.floor(this.#cluster.simulation.clock.nowMicros() / 1e6) + this.#pick([0, 0, 0, 0, -2, 3])
     for (const node of this.#cluster.running) {
       for (const view of node.metadata.current().schema.table("k", "base")?.views ?? []) {
-        if (view.name === this.#queried) continue
+        if (view.name === COPY) continue
         const level = this.#random.below(GROUP_LEVEL + 1)
         const { groups, reading } = recountOf(node, view, nowSeconds)
         if (isPromise(reading)) {

@@ -58,7 +58,7 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
   await run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
   await run("CREATE TABLE k.t (p int, id int, g text, n int, PRIMARY KEY (p, id))")
   await run(
-    "CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), max(n) FROM k.t GROUP BY g WITH gc_grace_seconds = 1",
+    "CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), max(n) FROM k.t WHERE g IS NOT NULL GROUP BY g WITH gc_grace_seconds = 1",
   )
   await write(...Array.from({ length: ROWS }, (_, id) => `INSERT INTO k.t (p, id, g, n) VALUES (0, ${id}, 'a', ${id})`))
   for (let read = 0; read < 2; read++) expect(await shown()).toEqual(["300 44850 299"])

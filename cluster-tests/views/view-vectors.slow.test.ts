@@ -18,11 +18,11 @@ const BEFORE_SECONDS = 300
 const schemaWith = (replication: string): readonly string[] => [
   `CREATE KEYSPACE k WITH replication = ${replication}`,
   "CREATE TABLE k.base (p text, q text, a text, b text, c text, e text, f text, u text, PRIMARY KEY (p, q))",
-  "CREATE MATERIALIZED VIEW k.va AS SELECT a, p, q, b, c FROM k.base PRIMARY KEY (a, p, q)",
-  "CREATE MATERIALIZED VIEW k.vab AS SELECT a, b, p, q, c FROM k.base PRIMARY KEY (a, b, p, q)",
+  "CREATE MATERIALIZED VIEW k.va AS SELECT a, p, q, b, c FROM k.base WHERE a IS NOT NULL PRIMARY KEY (a, p, q)",
+  "CREATE MATERIALIZED VIEW k.vab AS SELECT a, b, p, q, c FROM k.base WHERE a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (a, b, p, q)",
   "CREATE MATERIALIZED VIEW k.v0 AS SELECT p, q, b FROM k.base PRIMARY KEY (q, p)",
   "CREATE MATERIALIZED VIEW k.vd AS SELECT p, q, a, b FROM k.base PRIMARY KEY (q, p)",
-  "CREATE MATERIALIZED VIEW k.vf AS SELECT a, p, q, b FROM k.base WHERE f = 'on' PRIMARY KEY (a, p, q)",
+  "CREATE MATERIALIZED VIEW k.vf AS SELECT a, p, q, b FROM k.base WHERE a IS NOT NULL AND f = 'on' PRIMARY KEY (a, p, q)",
   "CREATE MATERIALIZED VIEW k.v0f AS SELECT p, q, b FROM k.base WHERE f = 'on' PRIMARY KEY (q, p)",
 ]
 
