@@ -3,12 +3,13 @@
 import { unwrappedName } from "../../data/schema/logical-columns.ts"
 import { joinCql } from "../../data/views/join-sides.ts"
 import type { TableSchema, ViewDescriptor, ColumnSchema } from "../../data/schema/schema.ts"
+import type { Dialect } from "../../data/schema/dialect.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { type TableLookup, rootTables } from "../../data/views/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { hiddenPartIds } from "../../data/views/view-parts.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
-import { parseStatement, parseStored } from "../language/parse.ts"
+import { parseStatement } from "../language/parse.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { allOf } from "../language/conditions.ts"
 import { isRankingCall } from "../language/parse-windows.ts"
@@ -23,8 +24,7 @@ import { Window } from "../views/plan/window.ts"
 import { columnListText, fromText, selectText, selectorText } from "../views/stored/from-text.ts"
 import { optionsText, viewOptions } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
-import { RequestError, orRefusal } from "../errors.ts"
-import { meetsCassandraRules } from "../views/plan/cassandra-views.ts"
+import { isCassandraStatement } from "../views/plan/cassandra-views.ts"
 import { isWrapperType } from "../functions/key-functions.ts"
 import type { ViewIndex } from "../../data/schema/view-descriptor.ts"
 
@@ -33,19 +33,23 @@ type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
 
 export function createViewText(view: TableSchema, byId: TableLookup, withInternals: boolean): string {
   const shown = shownTable(view)
-  const head = `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${viewQueryText(view, byId, INDENT)}`
-  const options = optionsText({ ...shown, clustering: writtenClustering(shown) }, false, withInternals)
-  const last = needsSemanticsOption(view, head, byId) ? `\n${INDENT}AND semantics = 'sql'` : ""
-  return `${head}\n${options.replace(/;$/, `${last};`)}`
+  const lines = viewQueryText(view, byId, INDENT)
+  const needsOption = view.semantics === "sql" && viewOptions(view).length === 0 && hasCassandraQuery(view, byId)
+  const options = optionsText({ ...shown, clustering: writtenClustering(shown) }, false, withInternals).replace(
+    /;$/,
+    needsOption ? `\n${INDENT}AND semantics = 'sql';` : ";",
+  )
+  return `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${lines}\n${options}`
 }
 
-/** Whether the view is extended, although the statement `head` with its other options would be a Cassandra-style view. */
-function needsSemanticsOption(view: TableSchema, head: string, byId: TableLookup): boolean {
-  if (view.semantics !== "sql" || viewOptions(view).length > 0) return false
-  const statement = orRefusal(() => parseStored(head) as CreateViewStatement)
-  if (statement instanceof RequestError) return false
-  const base = rootTables(view.descriptor, byId).find(({ name }) => name === statement.baseTable.name)
-  return base !== undefined && meetsCassandraRules(statement, base)
+/** Whether the view's statement creates a Cassandra-style view if it has no options. */
+export function hasCassandraQuery(view: TableSchema, byId: TableLookup, dialect?: Dialect): boolean {
+  const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, byId)}`
+  return isCassandraStatement(
+    text,
+    (name) => rootTables(view.descriptor, byId).find((each) => each.name === name),
+    dialect,
+  )
 }
 
 export function createViewIndexText(view: TableSchema, { name, columns, isUnique }: ViewIndex): string {

@@ -1,7 +1,7 @@
 // Finds a way to run a query without ALLOW FILTERING: an existing view, else a new view, else storage-attached indexes.
 import { isHidden } from "../../data/schema/logical-schema.ts"
 import { isMultiCell } from "../../data/types/cql-type.ts"
-import type { TableSchema } from "../../data/schema/schema.ts"
+import type { TableSchema, ViewDescriptor } from "../../data/schema/schema.ts"
 import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isImmediate } from "../../data/views/view-maintenance.ts"
@@ -52,11 +52,12 @@ function existingView(filtered: FilteredQuery): ExplainRow[] | null {
   const restricted = restrictionsOf(where).flatMap(({ columns }) => columns.map(({ id }) => id))
   const found = table.views.find((each) => {
     const { view } = each
-    if (view === null || (view.written ?? view.groups ?? view.join) !== undefined) return false
+    if (view === null || (view.groups ?? view.join) !== undefined || !onlyHasColumns(each)) return false
     if (isHidden(each) || !isImmediate(each) || view.filters.length > 0) return false
     if (conditionColumn(each.descriptor) !== null) return false
-    if (!view.newKeyColumns.every((id) => restricted.includes(id))) return false
-    if (filtered.query.selectors === null && each.columns.length < table.columns.length) return false
+    if (!view.newKeyColumns.every((id) => restricted.includes(id) || view.nullableKeyColumns?.includes(id)))
+      return false
+    if (filtered.query.selectors === null && (view.listed ?? each.columns).length < table.columns.length) return false
     return !(trySchema(filtered, [], each.name) instanceof RequestError)
   })
   if (found === undefined) return null
@@ -64,6 +65,17 @@ function existingView(filtered: FilteredQuery): ExplainRow[] | null {
     explainRow("advice", found, "Select from this existing view, without ALLOW FILTERING"),
     ...differences(filtered, found),
   ]
+}
+
+/** Whether the view selects columns of its table under their own names, apart from the wrappers of its key. */
+function onlyHasColumns({ view }: TableSchema): boolean {
+  const { written, ranking, unnest, union, wrappedColumns = [] } = view as ViewDescriptor
+  if (written === undefined) return true
+  const isPlain = ({ name, text }: (typeof written.selectors)[number]): boolean =>
+    text === quoteIdentifier(name) || wrappedColumns.some(({ key }) => key === name)
+  return (
+    (ranking ?? unnest ?? union) === undefined && written.from === view?.baseTable && written.selectors.every(isPlain)
+  )
 }
 
 /** Returns the rows that suggest a view, or the reason why there is none. */

@@ -136,8 +136,14 @@ function createText(
   partitionKey: readonly ColumnSchema[],
   clustering: readonly ColumnSchema[],
 ): string {
-  const selected = table.statics.length === 0 ? "*" : columnList(table.columns.filter(({ kind }) => kind !== "static"))
-  const conditions = [...partitionKey, ...clustering].map((column) => `${quoteIdentifier(column.name)} IS NOT NULL`)
+  const key = [...partitionKey, ...clustering]
+  const listed = table.view?.listed ?? table.columns.map(({ name }) => name)
+  const columns = table.columns.filter(
+    (each) => each.kind !== "static" && (listed.includes(each.name) || key.includes(each)),
+  )
+  const isStar = table.statics.length === 0 && key.every(({ name }) => listed.includes(name))
+  const selected = isStar ? "*" : columnList(columns)
+  const conditions = key.map((column) => `${quoteIdentifier(column.name)} IS NOT NULL`)
   return (
     `CREATE MATERIALIZED VIEW ${qualifiedName({ keyspace: table.keyspace, name })} ` +
     `AS SELECT ${selected} FROM ${qualifiedName(table)} WHERE ${conditions.join(" AND ")} ` +

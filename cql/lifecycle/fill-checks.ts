@@ -19,6 +19,10 @@ import { isImmediate } from "../../data/views/view-maintenance.ts"
 import { findTable } from "../catalog/edit.ts"
 import { primaryKeyText } from "../describe/create-text-tables.ts"
 import { InvalidRequestError } from "../errors.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { parseStored } from "../language/parse.ts"
+import { selectorsOf } from "../language/query-tree.ts"
+import { selectorName } from "../terms/expression-tree.ts"
 import { lookupOf } from "../views/stored/dependencies.ts"
 import { secondsText } from "../views/stored/refresh-option.ts"
 import { filledColumns, fillerOf } from "../fills/filled-tables.ts"
@@ -26,6 +30,7 @@ import { TimeBuckets } from "../fills/time-buckets.ts"
 
 /** The least time for which a bucket is both written and open. */
 const MIN_MARGIN_SECONDS = 30
+const KEEP_TABLE = "to keep the table, select"
 
 /** Throws InvalidRequestError. */
 export function checkFills(before: KeyspaceDescriptor, after: KeyspaceDescriptor): void {
@@ -57,7 +62,7 @@ function whyNotFilling(keyspace: KeyspaceDescriptor, descriptor: TableDescriptor
   if (table === null || isHidden(table)) return `that table does not exist${needed}`
   if (tablesBelow(keyspace, descriptor).has(table)) return "its own rows derive from that table"
   const misfit = misfitOf(view, resolveTable(table))
-  if (misfit !== null) return misfit + needed
+  if (misfit !== null) return misfit + (misfit.includes(KEEP_TABLE) ? needed.replace(". It", ". Otherwise it") : needed)
   const other = keyspace.tables.find(
     ({ uuid, view: each }) =>
       each?.fills?.table === table.name && each.copy !== "predecessor" && uuid !== descriptor.uuid,
@@ -112,10 +117,26 @@ function misfitOf(view: TableSchema, table: TableSchema): string | null {
     const column = table.columnByName.get(name)
     if (column === undefined) return `that table lacks the column ${quoteIdentifier(name)}`
     if (typeName(column.type) !== typeName(type))
-      return `${quoteIdentifier(name)} has the type ${typeName(type)} in the view, and ${typeName(column.type)} in the table`
+      return `${quoteIdentifier(name)} has the type ${typeName(type)} in the view, and ${typeName(column.type)} in the table${castAdvice(view, table)}`
     if (column.constraints !== undefined) return `${quoteIdentifier(name)} has a constraint, which a view cannot check`
   }
   return null
+}
+
+/** Shows the casts that give the view's columns the types of the table. */
+function castAdvice(view: TableSchema, table: TableSchema): string {
+  const { queryText } = view.view as ViewDescriptor
+  const parsed = queryText === undefined ? null : parseStored(`CREATE MATERIALIZED VIEW v AS ${queryText}`)
+  const query = (parsed as CreateViewStatement | null)?.query
+  const selectors = query !== undefined && "from" in query ? selectorsOf(query) : []
+  const casts = filledColumns(view).flatMap(({ name, type }) => {
+    const wanted = typeName(table.columnByName.get(name)?.type ?? type)
+    if (wanted === typeName(type)) return []
+    const text = selectors.find((each) => selectorName(each) === name)?.text ?? "..."
+    // In SQL, `float` means CQL's double.
+    return `CAST(${text} AS ${wanted === "float" ? "real" : wanted}) AS ${quoteIdentifier(name)}`
+  })
+  return `: ${KEEP_TABLE} ${casts.join(", ")}`
 }
 
 /** Returns the tables from which the view's rows derive, also through other filling views. */

@@ -45,7 +45,7 @@ export interface QueryOnView {
 const OTHER_GROUPS = "it does not have the query's groups"
 /** The rule of `asOnTable`. */
 const SQL_AGGREGATES =
-  "; under 'sql', a lookup uses only counts, exact sums of columns, and minima and maxima of exact numbers, texts and times"
+  "; a lookup uses only counts, exact sums of columns, and minima and maxima of exact numbers, texts and times"
 
 /** Translates the query, or returns why the view cannot serve it. The translated statement may still fail to compile. */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | string {

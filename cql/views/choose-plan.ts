@@ -5,14 +5,29 @@ import type { TableDescriptor } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { findTable } from "../catalog/edit.ts"
 import { RequestError } from "../errors.ts"
-import { compileCassandraView } from "./cassandra-view.ts"
+import { isGiven } from "./bind/key.ts"
+import { cassandraError, compileCassandraView } from "./cassandra-view.ts"
 import { type Request, compileView } from "./compile.ts"
 import type { DraftInput, ViewDraft } from "./draft.ts"
 import { withMatchedKey } from "./written-key/match-key.ts"
 
+/** DESCRIBE prints every storage option, and users seldom write these. */
+const DESCRIBED_OPTIONS = ["additional_write_policy", "crc_check_chance", "min_index_interval"]
+
 /** Throws RequestError. */
 export function choosePlan(input: DraftInput, request: Request): ViewDraft {
   if (request.semantics === "cql") return compileCassandraView(input, request)
+  try {
+    return extendedPlan(input, request)
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error
+    const draft = withoutDescribedOrder(input, request)
+    if (draft !== null) return draft
+    throw cassandraError(input, request) ?? error
+  }
+}
+
+function extendedPlan(input: DraftInput, request: Request): ViewDraft {
   try {
     return cheaperPlan(input, request)
   } catch (error) {
@@ -24,7 +39,7 @@ export function choosePlan(input: DraftInput, request: Request): ViewDraft {
     if (draft !== null) return draft
     const apart = input.keepsEqualKeysApart
       ? null
-      : attempt(() => choosePlan({ ...input, keepsEqualKeysApart: true }, request))
+      : attempt(() => extendedPlan({ ...input, keepsEqualKeysApart: true }, request))
     if (apart === null) throw error
     apart.warnings.push(
       `Materialized view '${statement.view.name}' can have two keys for equal values, such as 0.0 and -0.0. ` +
@@ -32,6 +47,18 @@ export function choosePlan(input: DraftInput, request: Request): ViewDraft {
     )
     return apart
   }
+}
+
+/** DESCRIBE prints the order of a derived key. For a view with the semantics 'cql', that key can have other columns. */
+function withoutDescribedOrder(input: DraftInput, request: Request): ViewDraft | null {
+  const { statement } = request
+  const isDescribed = DESCRIBED_OPTIONS.every((option) => statement.properties.some(({ name }) => name === option))
+  if (!isDescribed || isGiven(statement) || statement.clusteringOrder.length === 0) return null
+  const draft = attempt(() => extendedPlan(input, { ...request, statement: { ...statement, clusteringOrder: [] } }))
+  draft?.warnings.push(
+    `CLUSTERING ORDER BY is ignored, because it does not match the key that materialized view '${statement.view.name}' derives from its query`,
+  )
+  return draft
 }
 
 function cheaperPlan(input: DraftInput, request: Request): ViewDraft {

@@ -2,6 +2,8 @@
 // key. For most views that Cassandra lacks, that statement could be valid and mean something else, so their text ends
 // in a syntax error.
 import { viewOptions } from "../../cql/describe/create-text-options.ts"
+import { hasCassandraQuery } from "../../cql/describe/create-text-views.ts"
+import { DIALECTS } from "../../data/schema/dialect.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import type { TableSchema, ViewDescriptor, Schema } from "../../data/schema/schema.ts"
 import { isCassandraView } from "../../cql/views/plan/cassandra-views.ts"
@@ -50,11 +52,13 @@ export function exportedCondition(table: TableSchema, schema: Schema): string {
 }
 
 /** The exported statement names no semantics. It gets Cassandra's if Cassandra accepts it, and otherwise SQL's. */
-function keepsMeaning({ descriptor }: TableSchema, schema: Schema): boolean {
+function keepsMeaning(table: TableSchema, schema: Schema): boolean {
+  const { descriptor } = table
   const { semantics, maintenance: _, ...view } = descriptor.view as ViewDescriptor
   const filters = view.filters.filter(({ operator }) => operator !== "IS NOT NULL")
   // Cassandra ignores IS NOT NULL outside the key, which a view with `rules` applies.
   if (isCassandraView({ ...descriptor, view: { ...view, filters } }, lookupIn(schema)(view.baseTable)))
     return view.rules === undefined
-  return semantics === "sql"
+  // Cassandra 6 also accepts conditions that are no filters, such as `!=`.
+  return semantics === "sql" || hasCassandraQuery(table, lookupIn(schema), DIALECTS["cassandra-6"])
 }

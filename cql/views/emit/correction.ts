@@ -7,6 +7,7 @@ import { tablesIn } from "../../language/query-tree.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../../terms/expression-tree.ts"
 import type { Key } from "../bind/key.ts"
 import type { Rows } from "../place/layout.ts"
+import { isCassandraStatement } from "../plan/cassandra-views.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { fromText, selectText } from "../stored/from-text.ts"
 
@@ -49,11 +50,12 @@ function correctedKey(
   return { partitionKey: [...partition], clustering: others }
 }
 
-/** Formats the statement as CQL, without its options other than the semantics. */
+/** Formats the statement as CQL, without its options, except one that keeps it extended. `base` is its table in FROM. */
 export function viewText(
   { view, baseTable }: CreateViewStatement,
   { selectors, primaryKey }: Rows,
   descriptor: ViewDescriptor,
+  base: TableDescriptor,
 ): string {
   const { whereClause } = descriptor
   const selection =
@@ -61,10 +63,12 @@ export function viewText(
       ? "*"
       : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
   const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})${optionsText([], descriptor)}`
+  const text = `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})`
+  const needsOption = descriptor.semantics === "sql" && isCassandraStatement(text, () => base)
+  return needsOption ? `${text} WITH semantics = 'sql'` : text
 }
 
-/** Formats a union whose stored views are `branches`. Its only options are the clustering order and the semantics. */
+/** Formats a union whose stored views are `branches`. Its only option is the clustering order. */
 export function unionText(
   statement: CreateViewStatement,
   { primaryKey, clusteringOrder }: Key,
@@ -76,16 +80,8 @@ export function unionText(
   const order = clusteringOrder.map(
     ({ column, descending }) => `${quoteIdentifier(column)} ${descending ? "DESC" : "ASC"}`,
   )
-  const options = optionsText(
-    order.length === 0 ? [] : [`CLUSTERING ORDER BY (${order.join(", ")})`],
-    branches[0]?.view as ViewDescriptor,
-  )
+  const options = order.length === 0 ? "" : ` WITH CLUSTERING ORDER BY (${order.join(", ")})`
   return `CREATE MATERIALIZED VIEW ${written(statement.view)} AS ${selects.join(" UNION ALL ")} PRIMARY KEY (${keyText(primaryKey)})${options}`
-}
-
-function optionsText(options: readonly string[], { semantics }: ViewDescriptor): string {
-  const all = semantics === "sql" ? [...options, "semantics = 'sql'"] : options
-  return all.length === 0 ? "" : ` WITH ${all.join(" AND ")}`
 }
 
 function written({ keyspace, name }: TableName): string {

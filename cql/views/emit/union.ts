@@ -75,7 +75,10 @@ export function emitOnUnion(layout: Layout, target: Target): CompiledView {
       const corrected = withCompleteOrder(correctedView(layout, union))
       const [first] = pushedDown(corrected).views
       if (queriesIn(target.statement.query).length === 1)
-        return new CorrectableError(problem, viewText(target.statement, corrected, first?.view as ViewDescriptor))
+        return new CorrectableError(
+          problem,
+          viewText(target.statement, corrected, first?.view as ViewDescriptor, union.descriptor),
+        )
       const key = rowKeyOf(union).map(quoteIdentifier).join(", ")
       return new InvalidRequestError(`${problem}. Select the union's key (${key}), and include it in PRIMARY KEY`)
     },

@@ -103,7 +103,10 @@ function ofTable(layout: Layout, source: Scan | Unnest, target: Target): TableDe
   const advise = (problem: string): InvalidRequestError => {
     const corrected = correctedView(layout, source.table)
     const { view } = rowsView(corrected, source, target)
-    return new CorrectableError(problem, viewText(target.statement, corrected, view as ViewDescriptor))
+    return new CorrectableError(
+      problem,
+      viewText(target.statement, corrected, view as ViewDescriptor, source.table.descriptor),
+    )
   }
   return [withCorrection(rows, advise)]
 }

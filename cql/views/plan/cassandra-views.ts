@@ -1,9 +1,12 @@
 // Recognizes the views and statements that Cassandra would accept, which keep its rules.
 import type { ColumnDescriptor, TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
+import type { Dialect } from "../../../data/schema/dialect.ts"
 import { conditionColumn } from "../../../data/entries/view-shape.ts"
+import { RequestError, orRefusal } from "../../errors.ts"
 import type { CreateViewStatement } from "../../language/ast-schema.ts"
 import type { SelectQuery } from "../../language/ast-view-query.ts"
 import { conditionOf } from "../../language/conditions.ts"
+import { parseStatement } from "../../language/parse.ts"
 import { storedRelations } from "../../language/parse-relations.ts"
 import { selectorsOf, starsOf } from "../../language/query-tree.ts"
 import { columnsIn, selectorName } from "../../terms/expression-tree.ts"
@@ -32,9 +35,19 @@ export function onlySelectsColumns({ isSql, query, primaryKey }: CreateViewState
   )
 }
 
-/** Whether the statement's query and key need no extension in some dialect. REQUIRES: it is valid with the extensions. */
-export function meetsCassandraRules(statement: CreateViewStatement, base: TableDescriptor): boolean {
-  if (!onlySelectsColumns(statement)) return false
+/**
+ * Whether a CREATE statement, parsed in the grammar of `dialect`, needs no extension. `find` returns its table in FROM.
+ * REQUIRES: the statement has no options, and is valid with the extensions.
+ */
+export function isCassandraStatement(
+  text: string,
+  find: (name: string) => TableDescriptor | undefined,
+  dialect?: Dialect,
+): boolean {
+  const statement = orRefusal(() => parseStatement(text, undefined, dialect) as CreateViewStatement)
+  if (statement instanceof RequestError || !onlySelectsColumns(statement)) return false
+  const base = find(statement.baseTable.name)
+  if (base?.view !== null || base.stage !== undefined) return false
   const query = statement.query as SelectQuery
   const key = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const baseKey = base.columns.filter(isInKey).map(({ name }) => name)

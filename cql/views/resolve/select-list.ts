@@ -84,14 +84,15 @@ export class SelectList {
     if (term.kind !== "column") return this.#atPosition(term, "ORDER BY") ?? this.expression(term)
     return (
       this.#alias(term.name) ??
-      (this.#isColumn(term.name) ? undefined : this.#bySqlName.get(term.name)) ??
+      (this.#columnCount(term.name) > 0 ? undefined : this.#bySqlName.get(term.name)) ??
       this.expression(term)
     )
   }
 
   readonly groupTerm = (term: Selectable): Selectable => {
     if (term.kind !== "column") return this.#atPosition(term, "GROUP BY") ?? this.expression(term)
-    const aliased = this.#isColumn(term.name) ? undefined : this.#alias(term.name)
+    // PostgreSQL refuses a name that several tables have. The DESCRIBE of a view with 'cql' uses it for the alias.
+    const aliased = this.#columnCount(term.name) === 1 ? undefined : this.#alias(term.name)
     return aliased === undefined || hasOwn(aliased, isAggregateCall) ? this.expression(term) : aliased
   }
 
@@ -122,8 +123,8 @@ export class SelectList {
     return entry.node
   }
 
-  #isColumn(name: string): boolean {
-    return (this.#scope[0] as Level).columns.some((each) => each.name === name)
+  #columnCount(name: string): number {
+    return (this.#scope[0] as Level).columns.filter((each) => each.name === name).length
   }
 
   #atPosition(term: Selectable, clause: string): Selectable | null {

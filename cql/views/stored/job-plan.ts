@@ -22,6 +22,7 @@ import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/views/view-parts.ts"
 import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/views/view-maintenance.ts"
 import { awaitsRefresh } from "./outdated-views.ts"
+import { withWrappedKeys } from "../../select/wrapped-columns.ts"
 
 const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
@@ -106,10 +107,12 @@ function compileScope(
       "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
     ),
   )
-  const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
+  const isNamed = (name: string, { view: each }: TableSchema): boolean =>
+    named.has(name) || each?.wrappedColumns?.some(({ key, column }) => key === name && named.has(column)) === true
+  const isKeyed = (each: TableSchema): boolean => each.partitionKey.every(({ name }) => isNamed(name, each))
   const isCombined = hasParts(view.view)
   const table = isCombined ? rowsTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
-  const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
+  const where = compileWhere(table, withWrappedKeys(table, relations), { allowFiltering: true }, { ...context, table })
   // The partition key is all that a view's parts are sure to share.
   if (isCombined && where.clustering.length + where.filters.length + where.conditions.length > 0) {
     throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
