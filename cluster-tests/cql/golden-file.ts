@@ -18,11 +18,8 @@
 //    not run against Cassandra.
 // 5. A file that starts with `dialect name=cassandra-6`, or has `dialect=cassandra-6` on its `cluster` or `extensions`
 //    line, runs in that dialect.
-// 6. With `semantics=sql` on its `extensions` or `cluster` line, a file runs with --view-semantics sql.
 import { readFileSync, readdirSync, writeFileSync } from "node:fs"
 import { type DialectName, dialectNamed } from "../../data/schema/dialect.ts"
-import { VIEW_SEMANTICS } from "../../data/views/view-semantics.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 
 export interface GoldenCase {
   /** The leading # lines, each with its line feed. */
@@ -45,7 +42,6 @@ export interface GoldenFile {
   readonly cluster: { readonly nodes: number; readonly replicationFactor: number; readonly logins: boolean } | null
   readonly hasViewExtensions: boolean
   readonly dialect: DialectName
-  readonly viewSemantics: ViewSemantics | undefined
 }
 
 const FOLDER = new URL("./", import.meta.url)
@@ -81,7 +77,6 @@ function readGoldenFile(name: string): GoldenFile {
     cases,
     cluster,
     dialect,
-    viewSemantics: VIEW_SEMANTICS.find((each) => each === first?.arguments.get("semantics")),
     hasViewExtensions: first?.head.split(" ").includes("extensions") === true,
   }
 }

@@ -26,7 +26,7 @@ export function testGoldens({ nodes, flushAfterWrites }: { nodes: number; flushA
     if (!isPlainRun && !sample.includes(file)) continue
     const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
     test(`${file.name}${variant}`, async () => {
-      const { cluster, dialect, hasViewExtensions, viewSemantics } = file
+      const { cluster, dialect, hasViewExtensions } = file
       const backEnd = await SimulatedBackEnd.start({
         seed: 1,
         nodes,
@@ -34,7 +34,6 @@ export function testGoldens({ nodes, flushAfterWrites }: { nodes: number; flushA
         flushAfterWrites,
         dialect,
         hasViewExtensions,
-        viewSemantics,
         logins: cluster?.logins === true,
         slowDisk: flushAfterWrites && nodes > 1,
         sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),

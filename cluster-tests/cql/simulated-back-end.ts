@@ -12,7 +12,6 @@ import type { ResponseText } from "../../simulation/client/response-text.ts"
 import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/support/internal-sizes.ts"
-import type { ViewSemantics } from "../../data/schema/view-descriptor.ts"
 
 const SETTLE_STEP_MS = 20
 const MAX_SETTLE_STEPS = 3000
@@ -26,7 +25,6 @@ export interface SimulatedBackEndOptions {
   readonly dialect?: DialectName
   /** The setting materialized_view_extensions_enabled. Defaults to false. */
   readonly hasViewExtensions?: boolean
-  readonly viewSemantics?: ViewSemantics | undefined
   /**
    * The sizes of internal pages, chunks and batches. Defaults to the production sizes. See
    * simulation/cluster/shrunken-sizes.ts.
@@ -72,7 +70,6 @@ export class SimulatedBackEnd implements BackEnd {
     const configure = (): Partial<NodeConfig> => ({
       dialect: options.dialect ?? DEFAULT_DIALECT.name,
       hasViewExtensions,
-      viewSemantics: options.viewSemantics,
       sizes,
       ...(logins ? { security } : {}),
     })

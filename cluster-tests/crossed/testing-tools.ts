@@ -15,7 +15,6 @@ export const TESTING_TOOLS: readonly Tool[] = [
     async run() {
       await using cluster = await startCluster({
         nodes: 2,
-        viewSemantics: "sql",
         activity: true,
         schema: CREATE + FILL,
       })
