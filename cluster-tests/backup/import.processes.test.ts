@@ -268,6 +268,29 @@ test("from ScyllaDB, indexes on collections and synchronous views keep working",
   expect(described.first()["create_statement"]).toContain("synchronous_updates = true")
 })
 
+test("a view with an earlier release's semantics follows SQL, and the import says so", async () => {
+  class Earlier extends Reader {
+    override async objects<T>(text: string): Promise<T[]> {
+      const rows = JSON.stringify(await super.objects<T>(text))
+      if (text.includes("view_status")) return JSON.parse(rows.replace('"semantics":"sql"', '"semantics":"cql"')) as T[]
+      if (!text.startsWith("DESCRIBE")) return super.objects<T>(text)
+      return JSON.parse(rows.replaceAll(/(MATERIALIZED VIEW [^"]*);"/g, `$1 AND semantics = 'cql';"`)) as T[]
+    }
+  }
+  await create(
+    "was",
+    "CREATE TABLE was.t (k int PRIMARY KEY, v int)",
+    "CREATE MATERIALIZED VIEW was.by_v AS SELECT * FROM was.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+    "CREATE MATERIALIZED VIEW was.sums AS SELECT sum(v) AS total FROM was.t",
+    "CREATE MATERIALIZED VIEW was.tops AS SELECT max(v) AS top FROM was.t",
+  )
+  const { code, out } = await importHere("was", { SourceClass: Earlier })
+  expect(code, out).toBe(0)
+  expect(out.match(/^.*: follows SQL/gm)).toEqual(["view was.sums: follows SQL"])
+  const status = "SELECT semantics FROM system_views.view_status WHERE keyspace_name = 'was'"
+  expect((await target.execute(status)).rows.map((row) => row["semantics"])).toEqual(["cql", "sql", "sql"])
+})
+
 test("large rows, and views with Belvedere's extensions", async () => {
   await create(
     "big",

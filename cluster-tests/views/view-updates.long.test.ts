@@ -52,7 +52,9 @@ test(`views are right after ${UPDATES} conflicting writes under faults`, async (
   await schema.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await schema.query("CREATE TABLE ks.t (id int PRIMARY KEY, a int, b int, c int)")
   for (const { name, column } of VIEWS)
-    await schema.query(`CREATE MATERIALIZED VIEW ${name} AS SELECT * FROM ks.t PRIMARY KEY (${column}, id)`)
+    await schema.query(
+      `CREATE MATERIALIZED VIEW ${name} AS SELECT * FROM ks.t WHERE ${column} IS NOT NULL PRIMARY KEY (${column}, id)`,
+    )
   schema.close()
 
   let [acknowledged, allowed, isOver] = [0, 0, false]
