@@ -7,8 +7,8 @@ import { BuiltRows, VALUES } from "./built-rows.ts"
 
 /** Each has a query of the view, and the same result computed from the table's rows (p, c, a). */
 const VIEWS: readonly (readonly [string, string, (rows: number[][]) => number[][]])[] = [
-  ["SELECT * FROM ks.t PRIMARY KEY (a, p, c)", "p, c, a", (rows) => rows],
-  ["SELECT p, c, a FROM ks.t PRIMARY KEY (p, a, c)", "p, c, a", (rows) => rows],
+  ["SELECT * FROM ks.t WHERE a IS NOT NULL PRIMARY KEY (a, p, c)", "p, c, a", (rows) => rows],
+  ["SELECT p, c, a FROM ks.t WHERE a IS NOT NULL PRIMARY KEY (p, a, c)", "p, c, a", (rows) => rows],
   ["SELECT * FROM ks.t WHERE a > 1 PRIMARY KEY (c, p)", "p, c, a", (rows) => rows.filter(([, , a]) => a! > 1)],
   [
     "SELECT a, count(*) AS n FROM ks.t WHERE a IS NOT NULL GROUP BY a",

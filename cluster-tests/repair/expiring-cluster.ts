@@ -6,7 +6,7 @@ import { operate } from "../simulated/members.ts"
 import { type Values, ViewSession } from "../simulated/view-session.ts"
 
 export const GRACE = "gc_grace_seconds = 10800"
-export const BY_G = "CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t PRIMARY KEY (g, k, at)"
+export const BY_G = "CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t WHERE g IS NOT NULL PRIMARY KEY (g, k, at)"
 
 export function windowsOf(hours: number): string {
   return `{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'HOURS', 'compaction_window_size': ${hours}}`

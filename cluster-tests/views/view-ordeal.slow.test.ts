@@ -54,9 +54,10 @@ function sums(name: string, table: Modelled): View {
     name,
     create: `CREATE MATERIALIZED VIEW IF NOT EXISTS k.${name} AS SELECT b, count(*) AS n, sum(c) AS s FROM k.${table.name} GROUP BY b`,
     rows: (tables) =>
-      [...Map.groupBy(table.rows(tables), ({ b = null }) => b)]
-        .filter(([b]) => b !== null)
-        .map(([b, rows]) => ({ b, n: rows.length, s: rows.reduce((sum, { c }) => sum + (c ?? 0), 0) })),
+      [...Map.groupBy(table.rows(tables), ({ b = null }) => b)].map(([b, rows]) => {
+        const values = rows.flatMap(({ c }) => c ?? [])
+        return { b, n: rows.length, s: values.length === 0 ? null : values.reduce((sum, c) => sum + c) }
+      }),
   }
 }
 

@@ -86,12 +86,7 @@ forSeeds("rewritten queries return the same rows as the base table", 1, async (s
     })
     if (shown === null) continue
     answered++
-    // A result may lack the null group only if it says so.
-    const { warnings } = await cluster.wait(cluster.client(1).query(text, ONE))
-    const notNull = warnings.some((warning) => warning.includes("can lack rows with a null")) ? groupBy : []
-    const found = rows.filter(
-      (row) => where.every(({ holds }) => holds(row)) && notNull.every((name) => row[name] !== null),
-    )
+    const found = rows.filter((row) => where.every(({ holds }) => holds(row)))
     expect(sorted(shown), text).toEqual(
       sorted(hasGroups ? groupsOf(found, groupBy) : found.map(({ p, c }) => ({ p: p!, c: c ?? null }))),
     )
