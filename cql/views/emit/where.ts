@@ -40,6 +40,7 @@ import type { ViewSelection } from "./selection.ts"
 import { type ViewSource, notNull, refuseStaticCondition } from "../stored/source.ts"
 import { hasSqlTypedValue, nullTestFor } from "../../where/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
+import { storesFailures } from "../stored/failures.ts"
 import { isPredicate } from "./sql-features.ts"
 import {
   type PredicateInput,
@@ -103,8 +104,9 @@ export function viewWhere(
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
       // `written` is null if the view only selects table columns under their own names. For such a view,
-      // not-null-conditions.ts decides from the whole definition whether the condition applies outside the key.
-      if (selection.written === null && predicates.length === 0) continue
+      // not-null-conditions.ts decides from the whole definition whether the condition applies outside the key. It does
+      // not see the views with a read condition, which a predicate or the failures of a stage cause.
+      if (selection.written === null && predicates.length === 0 && !storesFailures(source.base)) continue
       refuseStaticCondition(column)
       filters.push(notNull(column.id))
       continue
