@@ -5,6 +5,7 @@ import { pushAll } from "../../data/support/arrays.ts"
 import type { TableDescriptor, TableSchema } from "../../data/schema/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { formatDouble } from "../catalog/properties.ts"
+import { LISTED_COLUMNS, listedColumnsText } from "../views/stored/listed-columns.ts"
 import { maintenanceTexts } from "../views/stored/maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
 import type { ScyllaOptions } from "../../data/schema/scylla-options.ts"
@@ -52,7 +53,9 @@ export function withScyllaTexts(texts: readonly string[], scylla: ScyllaOptions 
 
 /** Returns the options that only views have. */
 export function viewOptions(table: TableSchema): string[] {
-  const texts = maintenanceTexts(table.descriptor)
+  const { hasListedColumns, listed = [] } = table.view ?? {}
+  const columns = hasListedColumns ? [`${LISTED_COLUMNS} = ${quoteString(listedColumnsText(listed))}`] : []
+  const texts = [...maintenanceTexts(table.descriptor), ...columns]
   // A view applies IS NOT NULL on a non-key column only if it uses a feature that Cassandra lacks
   // (cql/views/stored/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally
   // not printed. Print one in that case, or the recreated view would ignore the condition.

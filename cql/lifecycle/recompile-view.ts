@@ -31,6 +31,7 @@ import {
   versionOf,
   withDependents,
 } from "../views/stored/dependencies.ts"
+import { listedColumnsText, listedNamesOf } from "../views/stored/listed-columns.ts"
 import { hasRefreshedRows, outdatedViews, planStateOf } from "../views/stored/outdated-views.ts"
 import { resultTable } from "../views/stored/result-table.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
@@ -219,9 +220,13 @@ function withOpenTimeOf(old: TableDescriptor, view: TableDescriptor): TableDescr
 function checkSameColumns(old: TableDescriptor, next: TableDescriptor): void {
   const [before, after] = [typesOf(old), typesOf(next)]
   const changed = [...new Set([...before.keys(), ...after.keys()])].find((name) => before.get(name) !== after.get(name))
-  if (changed === undefined) return
-  const [from, to] = [before, after].map((types) => types.get(changed) ?? "absent")
-  throw new InvalidRequestError(`column ${changed} of ${old.name} would change from ${from} to ${to}`)
+  if (changed !== undefined) {
+    const [from, to] = [before, after].map((types) => types.get(changed) ?? "absent")
+    throw new InvalidRequestError(`column ${changed} of ${old.name} would change from ${from} to ${to}`)
+  }
+  const [order, nextOrder] = [old, next].map((view) => listedColumnsText(listedNamesOf(view)))
+  if (order !== nextOrder)
+    throw new InvalidRequestError(`the columns of ${old.name} would change from (${order}) to (${nextOrder})`)
 }
 
 /** In an aggregate view of release 0.2.0, a name such as `lower` means a user-defined function, if there is one. */

@@ -1,4 +1,5 @@
-// Creates a stored view again from the statement that DESCRIBE prints for it, with the same meaning.
+// Creates a stored view again from the statement that DESCRIBE prints for it, with the same meaning. An extended view with
+// the semantics 'cql' is translated to SQL on the way.
 import { resolveTable } from "../../data/schema/resolve-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/views/view-maintenance.ts"
@@ -14,12 +15,12 @@ import { createView } from "../schema/view.ts"
 import { withFields } from "../views/draft.ts"
 import { lookupOf, storedParts, versionOf } from "../views/stored/dependencies.ts"
 import { MAINTENANCE_OPTIONS } from "../views/stored/maintenance.ts"
+import { LISTED_COLUMNS, listedColumnsText } from "../views/stored/listed-columns.ts"
+import { needsTranslation } from "../views/stored/outdated-views.ts"
+import { translation } from "../views/translate/translate.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import { withSameBindings } from "./same-bindings.ts"
 
-/** DESCRIBE omits an option at its default, although the option has made the view an extended one. */
-const IMMEDIATE: Property = { name: "refresh", value: { kind: "text", text: "immediate" } }
-const SQL: Property = { name: "semantics", value: { kind: "text", text: "sql" } }
 /** No view is older than 2026, the year of the first release. */
 const FIRST_RELEASE_MS = 1_767_225_600_000
 
@@ -32,15 +33,18 @@ export function withRecreated(
 ): SchemaDescriptor {
   const schema = resolvedFor(descriptor, keyspace.name, context)
   const [table, byId] = [resolveTable(view), lookupOf(keyspace)]
-  const query = viewQueryText(table, byId, INDENT)
-  const text = createViewText(table, byId, false).replace(query, () =>
+  const stored = viewQueryText(table, byId, INDENT)
+  const { query, listed } = needsTranslation(keyspace, view) ? translation(stored, view, keyspace) : { query: stored }
+  const text = createViewText(table, byId, false).replace(stored, () =>
     withSameBindings(table, query, context.schema, schema),
   )
   const described = parseStored(text) as CreateViewStatement
   const options = described.properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
+  const columns = view.view?.hasListedColumns === true ? view.view.listed : listed
   const properties = [
-    ...(table.semantics === "sql" ? [SQL] : []),
-    ...(options.length === 0 && view.view?.maintenance !== undefined ? [IMMEDIATE] : options),
+    ...(table.semantics === "sql" || needsTranslation(keyspace, view) ? [option("semantics", "sql")] : []),
+    ...(columns === undefined ? [] : [option(LISTED_COLUMNS, listedColumnsText(columns))]),
+    ...(options.length === 0 && view.view?.maintenance !== undefined ? [option("refresh", "immediate")] : options),
   ]
   const compile = (clusteringOrder: CreateViewStatement["clusteringOrder"], atMicros: number): SchemaDescriptor => {
     const transform = createView({ ...described, properties, clusteringOrder }, keyspace.name, context.functions)
@@ -59,6 +63,10 @@ export function withRecreated(
   }
   const next = /now/i.test(query) ? atTimeOfCreate(keyspace, view, compileAt, context) : compileAt(context.nowMicros)
   return withStorageOf(view, next, context)
+}
+
+function option(name: string, text: string): Property {
+  return { name, value: { kind: "text", text } }
 }
 
 function viewIn(schema: SchemaDescriptor, { keyspace, name }: TableDescriptor): TableDescriptor {

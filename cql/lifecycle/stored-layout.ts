@@ -21,12 +21,21 @@ const DESCRIPTIVE = [
   "columnNames",
   "includeAllColumns",
   "listed",
+  "hasListedColumns",
   "order",
   "rules",
   "hasAddedOperators",
 ] as const
 /** How expressions are evaluated when rows are read. These replace the stored values too, unless results are stored. */
-const EVALUATION = ["isRevised", "equatesZeros", "hasFullRanges", "zones", "canFail", "needsSqlViews"] as const
+const EVALUATION = [
+  "semantics",
+  "isRevised",
+  "equatesZeros",
+  "hasFullRanges",
+  "zones",
+  "canFail",
+  "needsSqlViews",
+] as const
 const GROUP_EVALUATION = ["callsNative", "sumsDurations"] as const
 /** What statements and jobs have set since the view was compiled. The stored values stay. */
 const VIEW_STATE = ["maintenance", "longKeys", "needsRebuild", "indexes"] as const

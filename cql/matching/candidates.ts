@@ -1,5 +1,5 @@
 // Finds the views that match a query, and compiles it as a SELECT on each.
-import type { ColumnSchema, Schema, TableSchema, ViewSemantics } from "../../data/schema/schema.ts"
+import type { ColumnSchema, Schema, TableSchema } from "../../data/schema/schema.ts"
 import { lookupIn, upstreamOf } from "../../data/views/stages.ts"
 import { isImmediate } from "../../data/views/view-maintenance.ts"
 import { RequestError, orRefusal } from "../errors.ts"
@@ -11,7 +11,6 @@ import { stalenessWarnings } from "../rewrite/currency.ts"
 import type { SelectPlan } from "../select/run/select-plan.ts"
 import type { CompileContext } from "../terms/term.ts"
 import type { Select } from "../views/query/query.ts"
-import { cqlEffects } from "./cql-effects.ts"
 import { match } from "./match.ts"
 import { transactionNeeds } from "./named-partitions.ts"
 import { queryNeeds } from "./query-needs.ts"
@@ -29,8 +28,6 @@ export interface Candidate {
   readonly statement: SelectStatement
   readonly prepared: Prepared
   readonly plan: SelectPlan
-  /** See `CqlEffects`. */
-  readonly meaning: string
   /** See surplus.ts. */
   readonly mayFail: boolean
 }
@@ -43,21 +40,19 @@ export function candidatesOf(
   compile: CompileOnView,
 ): (Candidate | RequestError)[] {
   const { schema } = context
-  const queries: Partial<Record<ViewSemantics, Select | RequestError>> = {}
+  let resolved: Select | RequestError | undefined
   const candidateOf = (view: TableSchema): Candidate | null => {
-    const { keyspace, name, semantics } = view
+    const { keyspace, name } = view
     if (!follows(view, sources, schema)) return null
-    const query = (queries[semantics] ??= orRefusal(() => resolvedQuery(definition, view, schema)))
+    const query = (resolved ??= orRefusal(() => resolvedQuery(definition, view, schema)))
     const ofView = queryOfView(view, schema)
     if (query instanceof RequestError || ofView instanceof RequestError) return null
     const columns = query.columns.map((each, at) => ({ ...each, name: names[at] ?? each.name }))
     const remainder = match({ ...query, columns }, ofView)
     if (remainder === null) return null
     const statement = { ...clauses, ...remainder, table: { keyspace, name } }
-    const { meaning, warnings, advice } = cqlEffects({ query, view, ofView, remainder }, context)
     const onView = compile(statement, tokenCount, {
-      warnings: [...warnings, ...stalenessWarnings(view, schema)],
-      advice,
+      warnings: stalenessWarnings(view, schema),
       needs: transactionNeeds(query, sources, schema),
     })
     const prepared = { ...onView, needs: { ...onView.needs, ...queryNeeds(query, sources, schema) } }
@@ -66,7 +61,6 @@ export function candidatesOf(
       statement,
       prepared,
       plan: prepared.plan as SelectPlan,
-      meaning,
       mayFail: mayFailApart(query, ofView, view),
     }
   }

@@ -12,7 +12,7 @@ import type { Output } from "../views/plan/operator.ts"
 import { type Select, hasOwn, isAggregateCall, isGrouped, replaceOwn } from "../views/query/query.ts"
 import { identityOf, identityOfSet, isAmong, without } from "./identity.ts"
 import { integer, qualifyOf, rankBoundOf, withoutLimit } from "./normal-form.ts"
-import { impliesNotNull, isSafeKey, windowsOf } from "./null-rows.ts"
+import { impliesNotNull, windowsOf } from "./null-rows.ts"
 
 export interface ViewQuery {
   /** It has no LIMIT. */
@@ -21,15 +21,6 @@ export interface ViewQuery {
   readonly columns: readonly Output[]
   /** The names of those whose equal values can differ, as 1.5 and 1.50 do. */
   readonly withEqualForms: ReadonlySet<string>
-  /** The view lacks the rows in which one of these is null, although its query does not say so. */
-  readonly keyTerms: readonly Selectable[]
-  /**
-   * The terms whose nulls the view leaves out under 'cql'. Unlike `keyTerms`, they decide only whether a match gets a
-   * warning. Null if the view and its subqueries keep all nulls.
-   */
-  readonly nonNullTerms: readonly Selectable[] | null
-  /** Set if the text was generated from a stored view under 'cql'. It then has added key columns, and IS NOT NULL for them. */
-  readonly isGenerated: boolean
   /** Whether a read without ORDER BY has the order of `select`. */
   readonly isOrdered: boolean
 }
@@ -44,8 +35,7 @@ const BY_VALUE = new Set(["and", "or", "not", "between", "in", "inList", "isNull
 
 /** Returns the clauses of the SELECT on the view, or null if the view cannot answer the query. */
 export function match(written: Select, view: ViewQuery): Remainder | null {
-  const query =
-    view.isGenerated && extendsUnion(view.select, written) ? { ...written, from: view.select.from } : written
+  const query = extendsUnion(view.select, written) ? { ...written, from: view.select.from } : written
   const shapeOf = (select: Select): string =>
     [identityOf(select.from), isGrouped(select), identityOfSet(select.groupBy)].join()
   if (shapeOf(query) !== shapeOf(view.select)) return null
@@ -60,7 +50,7 @@ export function match(written: Select, view: ViewQuery): Remainder | null {
   return rest && { ...rest, limit: integer(limit.count), ...(limit.offset > 0 && { offset: integer(limit.offset) }) }
 }
 
-/** Whether both select from one union, whose branches differ only by the key columns that the view has added. */
+/** Whether both select from one union, whose branches differ only in that the view selects further columns. */
 function extendsUnion(view: Select, query: Select): boolean {
   const branchesOf = ({ from: [source, other] }: Select): readonly Select[] =>
     source !== undefined && (other ?? source.unnest) === undefined && "branches" in source.rows
@@ -69,7 +59,7 @@ function extendsUnion(view: Select, query: Select): boolean {
   const [ofView, ofQuery] = [branchesOf(view), branchesOf(query)]
   const isExtended = (branch: Select, at: number): boolean => {
     const wider = ofView[at] as Select
-    const implied = without(wider.where, branch.where).filter((condition) => impliesNotNull(branch, condition, true))
+    const implied = without(wider.where, branch.where).filter((condition) => impliesNotNull(branch, condition))
     const columns = wider.columns.slice(0, branch.columns.length).map(({ name, node }) => ({
       name,
       node: node.kind === "typeHint" && node.operand.kind === "null" ? node.operand : node,
@@ -94,17 +84,16 @@ function remainderOf(query: Select, view: ViewQuery): Remainder | null {
   }
 }
 
-function hasRowsOf(query: Select, { select, keyTerms, isGenerated }: ViewQuery): boolean {
+function hasRowsOf(query: Select, { select }: ViewQuery): boolean {
   const bounds = qualifyOf(query).flatMap((node) => rankBoundOf(node) ?? [])
   const isTightened = (condition: Selectable): boolean => {
     const limit = rankBoundOf(condition)
     return limit !== null && bounds.some(({ rank, bound }) => bound <= limit.bound && isAmong(rank, [limit.rank]))
   }
   return (
-    without(select.where, query.where).every((condition) => impliesNotNull(query, condition, isGenerated)) &&
+    without(select.where, query.where).every((condition) => impliesNotNull(query, condition)) &&
     without(select.having, query.having).length === 0 &&
-    without(qualifyOf(select), qualifyOf(query)).every(isTightened) &&
-    keyTerms.every((term) => isSafeKey(term, query))
+    without(qualifyOf(select), qualifyOf(query)).every(isTightened)
   )
 }
 

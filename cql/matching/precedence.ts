@@ -55,11 +55,9 @@ function differenceOf(other: Candidate, first: Candidate): string | null {
   if (other.view.semantics !== first.view.semantics) return "has other semantics"
   if (interfaceOf(other) !== interfaceOf(first)) return "gives columns or bind markers other names or types"
   // The guardrails see only the first plan.
-  if (other.plan.definition.filtersImplicitly && !first.plan.definition.filtersImplicitly) return "needs more filtering"
-  // Views without a recorded order have stood in for each other regardless, and clients may rely on that.
-  return other.meaning === first.meaning || rewriteOrderOf(other.view) === 0
-    ? null
-    : "treats nulls or failures otherwise"
+  return other.plan.definition.filtersImplicitly && !first.plan.definition.filtersImplicitly
+    ? "needs more filtering"
+    : null
 }
 
 /** What the client and the checks of permissions see. */

@@ -1,37 +1,27 @@
 // Resolves queries and the definitions of views against the current schema, into normal form.
 import { isHidden } from "../../data/schema/logical-schema.ts"
 import { memoized } from "../../data/schema/schema-changes.ts"
-import type { ColumnSchema, Schema, TableSchema } from "../../data/schema/schema.ts"
+import { descriptorOf } from "../../data/schema/resolve-schema.ts"
+import type { ColumnSchema, KeyspaceSchema, Schema, TableSchema } from "../../data/schema/schema.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
-import { InvalidRequestError, RequestError, orRefusal } from "../errors.ts"
+import { InvalidRequestError, type RequestError, orRefusal } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseStored } from "../language/parse.ts"
 import { replaceSyntax } from "../language/query-tree.ts"
 import { findTable } from "../terms/find-table.ts"
 import { Expansions } from "../views/limits.ts"
 import { Scan } from "../views/plan/scan.ts"
-import {
-  type Reference,
-  type Select,
-  type Table,
-  isIn,
-  isReference,
-  reference,
-  referencesOf,
-} from "../views/query/query.ts"
-import { isDirect } from "../views/resolve/direct.ts"
+import { type Select, type Table, isIn, isReference } from "../views/query/query.ts"
+import { AS_WRITTEN, translation } from "../views/translate/translate.ts"
 import { DefinitionResolver } from "../views/resolve/resolve.ts"
 import { columnListText } from "../views/stored/from-text.ts"
 import { comparesWithNow } from "./past-now.ts"
-import { nonNullTermsOf } from "./lost-nulls.ts"
 import type { ViewQuery } from "./match.ts"
 import { normalForm, withoutLimit } from "./normal-form.ts"
-import { rankedTermsOf } from "./null-rows.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { columnNode, selectorOf } from "../terms/expression-tree.ts"
 import { ignoredColumns } from "../views/stored/not-null-conditions.ts"
 import type { Output } from "../views/plan/operator.ts"
 import { isAmong } from "./identity.ts"
@@ -88,46 +78,31 @@ export function hasEqualForms({ type }: ColumnSchema): boolean {
 }
 
 function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
-  const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, lookupIn(schema))}`
+  const stored = viewQueryText(view, lookupIn(schema))
+  // The translation also states which nulls the view leaves out.
+  const query =
+    view.semantics === "sql"
+      ? stored
+      : translation(stored, view.descriptor, descriptorOf(schema.keyspaces.get(view.keyspace) as KeyspaceSchema)).query
+  const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${query}`
   const statement = parseStored(text) as CreateViewStatement
   const select = withoutLimit(resolvedQuery(statement, view, schema))
   if (comparesWithNow(select, (within, node) => columnOf(within, node, view, schema)))
     throw new InvalidRequestError("Its 'now' is the time of its creation")
   const byName = Map.groupBy(select.columns, ({ name }) => name)
-  const columns = select.columns.filter(
-    ({ name }) => shownTable(view).columnByName.has(name) && byName.get(name)?.length === 1,
-  )
-  const written = view.semantics === "sql" ? [] : writtenKeyTerms(statement, select, view, schema)
+  const columns = select.columns
+    .filter(({ name }) => byName.get(name)?.length === 1)
+    .map(({ name, node }) => ({
+      name: view.semantics === "sql" ? name : name.replace(new RegExp(`${AS_WRITTEN}$`), ""),
+      node,
+    }))
+    .filter(({ name }) => shownTable(view).columnByName.has(name))
   return {
     select,
     columns: [...columns, ...joinedColumns(select, columns, view, schema)],
     withEqualForms: new Set(shownTable(view).columns.flatMap((each) => (hasEqualForms(each) ? each.name : []))),
-    keyTerms: view.semantics === "sql" ? [] : [...written, ...rankedTermsOf(select)],
-    nonNullTerms:
-      view.semantics === "cql" && isDirect(statement.query) ? [...written, ...nonNullTermsOf(select)] : null,
-    isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }
-}
-
-/** A PRIMARY KEY names selected columns, columns of FROM, and generated ones such as `scope`, which are never null. */
-function writtenKeyTerms(
-  statement: CreateViewStatement,
-  select: Select,
-  view: TableSchema,
-  schema: Schema,
-): Selectable[] {
-  const { primaryKey, qualifiedKeys, query } = statement
-  return [...primaryKey.partitionKey, ...primaryKey.clustering].flatMap((name) => {
-    const selected = select.columns.find((each) => each.name === name)
-    if (selected !== undefined || !("from" in query)) return selected?.node ?? []
-    const qualified = qualifiedKeys.find((each) => each.name === name)
-    const node = qualified === undefined ? columnNode(name) : reference(qualified.table, qualified.column)
-    const wider = { ...statement, query: { ...query, selectors: [...query.selectors, selectorOf(node, "key$")] } }
-    const resolved = orRefusal(() => resolvedQuery(wider, view, schema))
-    const term = resolved instanceof RequestError ? undefined : resolved.columns.at(-1)?.node
-    return term !== undefined && referencesOf(term).some((each) => isColumnOf(select, each, view, schema)) ? term : []
-  })
 }
 
 /** A selected column also has the values of one that an inner join equates with it, if equal values have equal bytes. */
@@ -142,11 +117,6 @@ function joinedColumns(select: Select, columns: readonly Output[], view: TableSc
       ? operands.map((node) => ({ name, node }))
       : []
   })
-}
-
-/** The resolver also makes references of names that it does not know. Those of a subquery's columns are positions. */
-function isColumnOf(select: Select, node: Reference, view: TableSchema, schema: Schema): boolean {
-  return node.field.startsWith("#") || columnOf(select, node, view, schema) !== undefined
 }
 
 function columnOf(

@@ -168,7 +168,6 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   const standIn: StandIn = {
     isLookup: true,
     warnings: stalenessWarnings(view, context.schema),
-    advice: [],
     needs: isTransaction ? "transaction" : null,
   }
   const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>

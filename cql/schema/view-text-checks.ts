@@ -12,7 +12,7 @@ import { parseStatement } from "../language/parse.ts"
 import { findKeyspace, withKeyspace, withTables } from "../catalog/edit.ts"
 import { lookupOf, tableWithId } from "../views/stored/dependencies.ts"
 import { createView } from "./view.ts"
-import { semanticsOf } from "../../data/views/view-semantics.ts"
+import { translation } from "../views/translate/translate.ts"
 import { columnListText } from "../views/stored/from-text.ts"
 import { isHidden } from "../../data/schema/logical-schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -63,9 +63,11 @@ function meaningOf(
   { schema, descriptor, nowMicros, functions }: Context,
 ): string | RequestError {
   const { keyspace, name, uuid, view } = owner
-  const tables = withNamesFreed(findKeyspace(descriptor, keyspace) as KeyspaceDescriptor, [owner])
+  const stored = findKeyspace(descriptor, keyspace) as KeyspaceDescriptor
+  const tables = withNamesFreed(stored, [owner])
   try {
-    const text = `CREATE MATERIALIZED VIEW ${quoteIdentifier(name)}${columnListText(view)} AS ${queryText} WITH semantics = '${semanticsOf(view)}'`
+    const query = view?.semantics === "sql" ? queryText : translation(queryText, owner, stored).query
+    const text = `CREATE MATERIALIZED VIEW ${quoteIdentifier(name)}${columnListText(view)} AS ${query} WITH semantics = 'sql'`
     const statement = parseStatement(text, () => true)
     const create = createView(statement as CreateViewStatement, keyspace, { ...functions, hasViewExtensions: true })
     const { next } = create(schema, withKeyspace(descriptor, tables), nowMicros, () => uuid)

@@ -37,6 +37,10 @@ function extendedPlan(input: DraftInput, request: Request): ViewDraft {
       attempt(() => cheaperPlan(input, { ...request, statement: { ...statement, ...key } })),
     )
     if (draft !== null) return draft
+    // The statement names key columns, which the usual plan may wrap, pack or omit.
+    const namesKey = input.showsKeyColumns !== true && (isGiven(statement) || request.listedColumns !== undefined)
+    const plain = namesKey ? attempt(() => extendedPlan({ ...input, showsKeyColumns: true }, request)) : null
+    if (plain !== null) return plain
     const apart = input.keepsEqualKeysApart
       ? null
       : attempt(() => extendedPlan({ ...input, keepsEqualKeysApart: true }, request))

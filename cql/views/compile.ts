@@ -47,6 +47,7 @@ import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
 import { type DriversKey, withBareKey } from "./emit/bare-key.ts"
 import { isUniqueIn } from "./unique-keys.ts"
+import { checkListedColumns } from "./stored/listed-columns.ts"
 import { asksForTotals } from "./stored/maintenance.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import { withWrappersByValue } from "./stored/keys-by-value.ts"
@@ -55,6 +56,8 @@ import { WORK, spendWork } from "../language/work-budget.ts"
 export interface Request extends Omit<Target, "schema" | "keyspace" | "id"> {
   /** The constants of the statement that stand where its text has 'now'. */
   readonly fixedTimes?: readonly Constant[]
+  /** The option `listed_columns`. */
+  readonly listedColumns?: readonly string[]
 }
 
 /**
@@ -110,6 +113,7 @@ class Compilation implements Sources, Stages {
   readonly hidesKey: boolean
   readonly hasNullEntries: boolean
   readonly equatesValues: boolean
+  readonly showsKeyColumns: boolean
   readonly hasTotals: boolean
   readonly preview: DraftInput["preview"]
   readonly expansions = new Expansions()
@@ -133,9 +137,10 @@ class Compilation implements Sources, Stages {
   constructor(input: DraftInput, request: Request, strategy: Strategy) {
     this.#strategy = strategy
     this.view = request.statement.view.name
-    this.hidesKey = !isGiven(request.statement)
+    this.hidesKey = !isGiven(request.statement) && input.showsKeyColumns !== true
     this.hasNullEntries = input.stagesNullKeys !== true
     this.equatesValues = input.keepsEqualKeysApart !== true
+    this.showsKeyColumns = input.showsKeyColumns === true
     this.hasTotals = asksForTotals(request.statement.properties)
     this.preview = input.preview
     this.#draft = new ViewDraft(input)
@@ -173,6 +178,7 @@ class Compilation implements Sources, Stages {
     const { statement } = this.#request
     const resolver = new DefinitionResolver(statement, this)
     const { isDirect, warnings } = resolver.context
+    resolver.context.hasOpenNames = this.showsKeyColumns
     const lowering = new Lowering(resolver.context, statement.baseTable)
     const { query, key } = resolver.definition()
     try {
@@ -184,14 +190,16 @@ class Compilation implements Sources, Stages {
       const selected = plan.names.filter((name) => !unselected.has(name))
       const view = compiled.views[0] as TableDescriptor
       const listed = { listed: selected }
+      const { listedColumns } = this.#request
+      if (listedColumns !== undefined) checkListedColumns(view, selected, listedColumns)
       const text = (): Partial<ViewDescriptor> => ({
-        ...listed,
+        ...(listedColumns ? { listed: listedColumns, hasListedColumns: true } : listed),
         ...(this.#hasProvenKey && { provenClustering: key.primaryKey.clustering.length }),
         ...(order && { order }),
         ...(columnNames && { columnNames }),
         queryText: resolver.queryText(),
       })
-      const isPlain = this.#stored.length === 0 && isDirect && onlyRekeys(statement, view)
+      const isPlain = this.#stored.length === 0 && isDirect && !listedColumns && onlyRekeys(statement, view)
       const isStar = isPlain && starsOf(statement.query as SelectQuery).length > 0
       this.#draft.add(compiled, !isPlain ? text() : isStar ? { includeAllColumns: true } : listed)
       pushAll(this.#draft.warnings, [...warnings, ...this.#costs])

@@ -177,6 +177,11 @@ function byName(a: TableSchema, b: TableSchema): number {
   return a.name < b.name ? -1 : 1
 }
 
+/** Returns the descriptor from which a user's keyspace was resolved. */
+export function descriptorOf(keyspace: KeyspaceSchema): KeyspaceDescriptor {
+  return keyspaceDescriptors.get(keyspace) as KeyspaceDescriptor
+}
+
 function baseIdOf({ id, view }: TableDescriptor): TableId {
   return view?.baseTable ?? id
 }

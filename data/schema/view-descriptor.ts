@@ -107,6 +107,8 @@ export interface ViewDescriptor extends Revision {
   readonly innerOf?: TableId
   /** The columns of `SELECT *`. If absent, it returns all of them in a table's order. */
   readonly listed?: readonly string[]
+  /** Set if `listed` comes from the option `listed_columns`, instead of the select list. */
+  readonly hasListedColumns?: true
   /** From ORDER BY without LIMIT: the order of the reads that have none of their own. */
   readonly order?: readonly { readonly column: string; readonly descending: boolean; readonly nullsFirst?: boolean }[]
   /** The columns that can be null, and the column that holds each in wrapped form (cql/views/plan/nullable-keys.ts). */

@@ -46,6 +46,7 @@ import { withEqualArguments, withEqualJoinKeys } from "../rewrite/equal-terms.ts
 export interface Stages extends Definition, KeyScope, GroupRules {
   readonly store: Store
   readonly provesKey: ProveKey
+  readonly showsKeyColumns: boolean
   /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
   readonly storeOptional: Store | null
   /** Like `store`, for a consumer that depends on neither the key nor the order of the rows. */

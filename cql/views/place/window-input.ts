@@ -18,6 +18,7 @@ import { type EqualityRules, equalTerm, hasEqualValues } from "../rewrite/equal-
 
 interface Stages extends EqualityRules {
   readonly store: Store
+  readonly showsKeyColumns: boolean
 }
 
 /** Returns the window itself if it is ready to be laid out. Throws InvalidRequestError. */
@@ -26,6 +27,12 @@ export function withKeyTerms(written: Window, stages: Stages): Block {
   const { ranking, qualify } = written
   if (ranking.isWrapped === true) return written
   const isPlain = ranking.isGeneral !== true && rankLimit(qualify, ranking.function).limit !== undefined
+  const needsWrapper = (term: Selectable): boolean =>
+    canBeNull(term, filterOf(written)) ||
+    hasEqualValues(term, filterOf(written), stages) ||
+    hasIntervals(term, filterOf(written))
+  if (isPlain && stages.showsKeyColumns && !written.terms.some(needsWrapper))
+    return written.withRanking({ ...ranking, isWrapped: true })
   const window = written.withRanking(wrapped(ranking, filterOf(written), stages))
   const source = sourceOf(window)
   if (source instanceof Aggregate || source instanceof Window) return overStoredBlock(window, source, store)

@@ -8,11 +8,19 @@ import { SORT_KEY } from "../../functions/sql/sort-keys.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { isQuantified, isSymbolOperator } from "../../language/sql-symbols.ts"
-import { callNode, columnNode, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import {
+  asOperand,
+  callNode,
+  columnNode,
+  expressionCql,
+  replaceColumns,
+  replaceNodes,
+} from "../../terms/expression-tree.ts"
+import { Aggregate } from "./aggregate.ts"
 import { Filter } from "./filter.ts"
 import { Join } from "./join.ts"
 import { rejectsNull } from "./null-inputs.ts"
-import type { Operator, Output } from "./operator.ts"
+import { type Operator, type Output, nodesOf } from "./operator.ts"
 import { Scan } from "./scan.ts"
 import { Unnest } from "./unnest.ts"
 import { EQUAL_KEY } from "../../functions/sql/equal-keys.ts"
@@ -68,6 +76,7 @@ export function isNullableElement({ id, computed }: ColumnDescriptor): boolean {
 export function canBeNull(written: Selectable, input: Operator): boolean {
   const node = withoutParentheses(written)
   if (isExcludedIfNull(node, conditionsOn(input))) return false
+  if (isExcludedByHaving(node, input instanceof Filter ? input.inputs[0] : input)) return false
   if (node.kind === "column") return columnCanBeNull(node.name, input)
   return expressionCanBeNull(node, (each) => canBeNull(each, input))
 }
@@ -113,6 +122,22 @@ function columnCanBeNull(name: string, input: Operator): boolean {
 function conditionsOn(input: Operator): Selectable[] {
   if (input instanceof Join) return input.on.flatMap((conjuncts, side) => (input.isOuter(side) ? [] : conjuncts))
   return input instanceof Filter ? input.expressions.flatMap(conjunctsOf) : []
+}
+
+function isExcludedByHaving(node: Selectable, groups: Operator): boolean {
+  if (!(groups instanceof Aggregate) || groups.having.length === 0) return false
+  const outputs = new Map(groups.outputs.map(({ name, node: output }) => [name, output]))
+  const overRows = replaceColumns(node, (name) => asOperand(outputs.get(name) ?? columnNode(name)))
+  const textOf = (each: Selectable): string => expressionCql(withoutParentheses(each))
+  return nodesOf(groups.having)
+    .flatMap(conjunctsOf)
+    .some(
+      (each) =>
+        each.kind === "sql" &&
+        each.operator === "isNull" &&
+        each.isNegated === true &&
+        textOf(each.operands[0] as Selectable) === textOf(overRows),
+    )
 }
 
 function isExcludedIfNull(node: Selectable, conditions: readonly Selectable[]): boolean {

@@ -59,7 +59,7 @@ function usesPositions(query: SelectQuery, { isPositional }: Use): boolean {
 }
 
 /** A condition in CQL's form has its parts apart. */
-function havingOf({ operand, values, text }: GroupCondition): Selectable {
+export function havingOf({ operand, values, text }: GroupCondition): Selectable {
   return values[0] === TRUE_NODE ? operand : reparsed(operand, text)
 }
 

@@ -52,10 +52,17 @@ export function isAboutToChange(keyspace: KeyspaceDescriptor, view: TableDescrip
   return ["unexamined", "queued"].includes(planStateOf(keyspace, view, release))
 }
 
-function isCurrent(keyspace: KeyspaceDescriptor, view: TableDescriptor, release: number): boolean {
-  if (view.featureLevel !== undefined) return view.featureLevel >= release && view.hasEarlierPlan !== true
-  // A Cassandra-style view has no stamp. It needs one once ALTER has given it an option that Cassandra lacks.
+/** Whether the view is extended, but still has the semantics 'cql' (cql/views/translate). */
+export function needsTranslation(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolean {
+  if (view.view === null || view.view.semantics === "sql") return false
+  if (view.featureLevel !== undefined) return true
+  // A Cassandra-style view has no stamp. It is extended once ALTER has given it an option that Cassandra lacks.
   if (!cassandraViews.has(view))
-    cassandraViews.set(view, needsNoStamp(view, tableWithId(keyspace, view.view?.baseTable ?? 0)))
-  return cassandraViews.get(view) as boolean
+    cassandraViews.set(view, needsNoStamp(view, tableWithId(keyspace, view.view.baseTable)))
+  return cassandraViews.get(view) === false
+}
+
+function isCurrent(keyspace: KeyspaceDescriptor, view: TableDescriptor, release: number): boolean {
+  if (view.view?.semantics !== "sql") return !needsTranslation(keyspace, view)
+  return (view.featureLevel ?? 0) >= release && view.hasEarlierPlan !== true
 }
