@@ -8,12 +8,14 @@ import type { SelectQuery } from "../language/ast-view-query.ts"
 import { readsClock } from "../language/clock-calls.ts"
 import { selectorsOf, starsOf } from "../language/query-tree.ts"
 import { isGiven } from "./bind/key.ts"
-import type { Request } from "./compile.ts"
 import { type DraftInput, ViewDraft } from "./draft.ts"
+import type { Target } from "./emit/rows.ts"
 import { emitView } from "./emit/view.ts"
 import { onlySelectsColumns } from "./plan/cassandra-views.ts"
 import { Scan } from "./plan/scan.ts"
 import { explainingRefusals } from "./refusals.ts"
+
+type Request = Omit<Target, "schema" | "keyspace" | "id">
 
 /** Throws RequestError. REQUIRES: the statement is in the CQL grammar. */
 export function compileCassandraView(input: DraftInput, request: Request): ViewDraft {

@@ -6,7 +6,7 @@ import { shownTable } from "../../data/schema/shown-table.ts"
 import { findTable } from "../catalog/edit.ts"
 import { RequestError } from "../errors.ts"
 import { isGiven } from "./bind/key.ts"
-import { cassandraError, compileCassandraView } from "./cassandra-view.ts"
+import { cassandraError } from "./cassandra-view.ts"
 import { type Request, compileView } from "./compile.ts"
 import type { DraftInput, ViewDraft } from "./draft.ts"
 import { withMatchedKey } from "./written-key/match-key.ts"
@@ -16,7 +16,7 @@ const DESCRIBED_OPTIONS = ["additional_write_policy", "crc_check_chance", "min_i
 
 /** Throws RequestError. */
 export function choosePlan(input: DraftInput, request: Request): ViewDraft {
-  if (request.semantics === "cql") return compileCassandraView(input, request)
+  if (request.semantics === "cql") return compileView(input, request)
   try {
     return extendedPlan(input, request)
   } catch (error) {

@@ -13,6 +13,7 @@ import { columnNode } from "../terms/expression-tree.ts"
 import { termCql } from "../terms/term-text.ts"
 import { type Key, NO_KEY, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
+import { compileCassandraView } from "./cassandra-view.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
 import { differInTextOnly, withFixedTime } from "./clock/fixed-time.ts"
 import { withExplicitClock } from "./clock/implied-clock.ts"
@@ -73,12 +74,13 @@ const OTHER_COLUMNS = "a stage would change the view's columns or key: leave out
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, request: Request): ViewDraft {
+  const compile = request.semantics === "cql" ? compileCassandraView : compileStatement
   // Only compilation tells whether a string is a timestamp.
   const compileTimes = input.preview?.compileTimes ?? []
-  const draft = compileStatement(input, { ...request, compileTimes })
+  const draft = compile(input, { ...request, compileTimes })
   if (compileTimes.length === 0 || input.preview !== undefined) return draft
   const { syntax: statement, times } = withFixedTime(request.statement, compileTimes, request.nowMicros)
-  const fixed = orRefusal(() => compileStatement(input, { ...request, statement, fixedTimes: times }))
+  const fixed = orRefusal(() => compile(input, { ...request, statement, fixedTimes: times }))
   return fixed instanceof RequestError || !differInTextOnly(fixed.stored, draft.stored) ? draft : fixed
 }
 

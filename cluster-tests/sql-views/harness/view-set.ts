@@ -36,7 +36,7 @@ export class ViewSet {
     for (const view of views) {
       await this.#session.send(createStatement(view))
       this.readers.push(await ViewReader.open(this.#session, view.name, view.hasHiddenKey))
-      this.readers.at(-1)!.sortsNullsHigh = view.cql.includes("semantics = 'sql'")
+      this.readers.at(-1)!.sortsNullsHigh = true
       this.views.push(view)
     }
   }
