@@ -8,7 +8,7 @@ import { FEW_TOKENS, FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.t
 import { LAUNCHER, type Launched, belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
 import { KEYSPACE, type Kind, ofEach } from "./kinds.ts"
 
-export const START_OPTIONS = ["--nodes", "2", "--view-semantics", "sql"]
+export const START_OPTIONS = ["--nodes", "2"]
 export const NODE_OPTIONS = ["--dynamic-data-masking", ...LONG_TIMEOUTS, ...FEW_TOKENS]
 
 export class CrossedCluster implements AsyncDisposable {

@@ -15,13 +15,12 @@ export interface Kind {
 export const KEYSPACE = "crossed"
 const CLASSIC = "SELECT id, shop FROM sales WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id)"
 const JOINED = "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id"
-const CQL = "WITH semantics = 'cql'"
 const TOTALS = "WITH aggregation = 'totals'"
 const HOURLY = "SELECT id, date_trunc('hour', at) AS hour, max(v) AS v FROM timed GROUP BY 1, 2"
 /** Stands for its midnight, which each tool prints in another way. */
 export const DAY = "2024-01-01"
 
-/** Each follows those that it selects from. The cluster's default semantics is 'sql'. */
+/** Each follows those that it selects from. */
 export const KINDS: readonly Kind[] = [
   table(
     "sales",
@@ -56,11 +55,11 @@ export const KINDS: readonly Kind[] = [
   })),
 
   view("classic", CLASSIC, "shop,id 1,1 1,2 2,3"),
-  view("filtered", `SELECT id FROM sales WHERE amount > 5 PRIMARY KEY (id) ${CQL}`, "id 1 2 3"),
+  view("filtered", `SELECT id FROM sales WHERE amount > 5 PRIMARY KEY (id)`, "id 1 2 3"),
   view("plain_sql", `${CLASSIC} WITH semantics = 'sql'`, "id,shop 1,1 2,1 3,2"),
-  view("synchronous", `${CLASSIC} ${CQL} AND synchronous_updates = true`, "shop,id 1,1 1,2 2,3"),
+  view("synchronous", `${CLASSIC} WITH synchronous_updates = true`, "id,shop 1,1 2,1 3,2"),
   {
-    ...view("refreshed", `${CLASSIC} ${CQL} AND refresh = 'on_demand'`, "shop,id 1,1 1,2 2,3"),
+    ...view("refreshed", `${CLASSIC} WITH refresh = 'on_demand'`, "id,shop 1,1 2,1 3,2"),
     fill: ["REFRESH MATERIALIZED VIEW refreshed"],
   },
   view(

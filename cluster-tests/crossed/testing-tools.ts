@@ -42,7 +42,7 @@ export const TESTING_TOOLS: readonly Tool[] = [
       const exports = KINDS.map(({ name }) => `COPY ${name} TO '${path(name)}' WITH HEADER = true`)
       writeFileSync(path("init.cql"), CREATE)
       writeFileSync(path("client.cql"), `CONSISTENCY QUORUM;\n${FILL}${script(exports)}`)
-      const options = ["--view-semantics", "sql", ...NODE_OPTIONS.map((word) => `--node-option=${word}`)]
+      const options = NODE_OPTIONS.map((word) => `--node-option=${word}`)
       const files = ["--init", path("init.cql"), "--report", path("report")]
       const shell = [process.execPath, LAUNCHER, "shell", "--request-timeout=90", "-f", path("client.cql")]
       const command = ["sh", "-c", 'exec "$@" "$BELVEDERE_HOST" "$BELVEDERE_PORT"', "sh", ...shell]

@@ -53,7 +53,7 @@ test("a deleted row reaches no view", async () => {
 test("an alias keeps its dollar sign", async () => {
   await cluster.shell(`
     CREATE MATERIALIZED VIEW ks.priced AS SELECT id, d AS "us$" FROM ks.t WHERE d IS NOT NULL
-      PRIMARY KEY ("us$", id) WITH semantics = 'cql'`)
+      PRIMARY KEY ("us$", id)`)
   const lookup = { keyspace: "ks", table: "t", key: ["1"] }
   const { groups } = await cluster.post<ReplicasResponse>("/cluster/console/replicas", lookup)
   expect(groups.find(({ table }) => table === "ks.priced")?.key).toBe("us$ = 1.50, id = 1")

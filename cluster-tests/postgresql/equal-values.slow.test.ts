@@ -77,11 +77,7 @@ test.for(everyNth(KINDS, 2, 0))("equal values are one key: %s %s as %s", async (
   }))
   await cluster.wait(session.run([CREATE_KEYSPACE, ...setup]))
   for (const { name, query, aggregation } of views)
-    await cluster.wait(
-      session.send(
-        `CREATE MATERIALIZED VIEW ${name} AS ${query} WITH semantics = 'sql' AND aggregation = '${aggregation}'`,
-      ),
-    )
+    await cluster.wait(session.send(`CREATE MATERIALIZED VIEW ${name} AS ${query} WITH aggregation = '${aggregation}'`))
   await cluster.wait(session.run(["WAIT FOR ALL VIEWS", change, "WAIT FOR ALL VIEWS"]))
   const reads = views.flatMap((view) => view.conditions.map((condition) => ({ ...view, condition })))
   const script = reads.map(

@@ -12,7 +12,7 @@ export function postgresFeature(server: PostgresServer, hasEveryClause = false):
     examples: [],
     draw(random, name) {
       const sql = randomQuery(random, SIMULATION_START_MICROS / 1000, hasEveryClause)
-      return [{ name, sql, cql: `${sql} WITH semantics = 'sql'` }]
+      return [{ name, sql, cql: sql }]
     },
     async compare(session, base, views) {
       for (const { name, sql } of views) {

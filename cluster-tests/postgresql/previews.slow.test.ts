@@ -54,7 +54,7 @@ async function previewAll(seed: number, queriesAt: (nowMs: number) => readonly s
   const results = expectedResults(server, base, queries, clock.nowMicros() / 1000)
   for (const expected of results) {
     const pageSize = pick(random, [5000, 1 + (expected.rows.length >> 3)])
-    const compared = expectResult(session, `PREVIEW ${expected.query} WITH semantics = 'sql'`, expected, { pageSize })
+    const compared = expectResult(session, `PREVIEW ${expected.query}`, expected, { pageSize })
     await cluster.wait(compared.catch((error: unknown) => problems.push(String(error))))
   }
   return problems.length > 0 ? problems : everyNth(results, 4).flatMap((each) => falseKeys(cluster.state.schema, each))
@@ -64,12 +64,7 @@ async function previewAll(seed: number, queriesAt: (nowMs: number) => readonly s
 function falseKeys(schema: SchemaDescriptor, { query, rows }: Expected): string[] {
   const functions = { ...DETERMINISTIC_CONTEXT, nowMicros: () => 0, isViewDefinition: false, hasViewExtensions: true }
   const resolved = resolveSchema(schema, [], evaluatorOf)
-  const { plan } = compileStatement(
-    `CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`,
-    resolved,
-    "ks",
-    functions,
-  )
+  const { plan } = compileStatement(`CREATE MATERIALIZED VIEW v AS ${query}`, resolved, "ks", functions)
   const keyspace = findKeyspace((plan as SchemaPlan).transform(resolved, schema, 0, randomUUID).next, "ks")!
   const names = Object.keys(rows[0] ?? {})
   return [names, ...names.flatMap((a, at) => names.slice(at).map((b) => [a, b]))].flatMap((key) => {

@@ -63,9 +63,7 @@ export async function runViews(
 
   await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(inCqlOrder).map(createTable), ...exampleWrites(seed)]))
   await forEachView((at) =>
-    session.send(
-      `CREATE MATERIALIZED VIEW v${at} AS ${texts[at]} WITH semantics = 'sql' AND aggregation = '${aggregation}'`,
-    ),
+    session.send(`CREATE MATERIALIZED VIEW v${at} AS ${texts[at]} WITH aggregation = '${aggregation}'`),
   )
   await compare()
   for (let round = 0; round < ROUNDS; round++) {

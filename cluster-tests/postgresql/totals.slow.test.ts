@@ -33,9 +33,7 @@ async function acceptedQueries(seed: number): Promise<string[]> {
       draw % 4 === 0,
     )
     if (!WANTED.test(query) || UNWANTED.test(query) || query.length > 600) continue
-    const explained = session.send(
-      `EXPLAIN CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql' AND aggregation = 'totals'`,
-    )
+    const explained = session.send(`EXPLAIN CREATE MATERIALIZED VIEW v AS ${query} WITH aggregation = 'totals'`)
     const refusal = await cluster.wait(explained.then(() => null, String))
     if (refusal === null) queries.push(query)
     else expect(refusal, query).toContain("needs aggregation = 'entries'")

@@ -15,7 +15,7 @@ test("a text is read as JSON, which stays JSON in further views, and a malformed
     a: `SELECT doc -> 'a' AS part, tags[2] AS tag, m FROM t WHERE doc = '{"a":[1.0],"b":2}'::jsonb`,
     b: "SELECT jsonb_agg(jsonb_build_array(part, tag, m)) AS parts FROM a",
     c: "SELECT jsonb_build_object('all', parts) AS doc FROM b",
-  }).map(([name, query]) => `CREATE MATERIALIZED VIEW ${name} AS ${query} WITH semantics = 'sql'`)
+  }).map(([name, query]) => `CREATE MATERIALIZED VIEW ${name} AS ${query}`)
   const rows = await readAfter([
     CREATE_KEYSPACE,
     "CREATE TABLE t (id int PRIMARY KEY, doc text, tags frozen<set<text>>, m frozen<map<int, text>>)",

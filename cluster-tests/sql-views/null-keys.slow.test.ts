@@ -1,4 +1,4 @@
-// Under SQL's semantics no row is left out for a null in a key. Each view is compared with SQLite, by `SELECT *`, after its
+// No row is left out for a null in a key. Each view is compared with SQLite, by `SELECT *`, after its
 // build and after each kind of write. Pages are tiny, so that stages and reads resume at rows with nulls.
 import { expect, test } from "vitest"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
@@ -121,7 +121,7 @@ async function check(session: Session, query: string): Promise<void> {
 
 test.for(QUERIES)("%s", (query) =>
   withSession(async (session) => {
-    const { warnings } = await session.send(`CREATE MATERIALIZED VIEW m AS ${query} WITH semantics = 'sql'`)
+    const { warnings } = await session.send(`CREATE MATERIALIZED VIEW m AS ${query}`)
     expect(warnings.filter((text) => !READ_COSTS.test(text))).toEqual([])
     // The view that is checked is the one that DESCRIBE prints.
     const [described] = await session.rows("DESCRIBE MATERIALIZED VIEW m")
@@ -133,7 +133,7 @@ test.for(QUERIES)("%s", (query) =>
 test.for([
   `SELECT ${SIZE} AS size, count(*) AS n FROM orders GROUP BY 1`,
   `SELECT o.id, r.country FROM ${TO_ONE} LEFT JOIN users r ON r.id = u.referrer WHERE o.user_id IS NOT NULL`,
-])("a key that replaces nulls also works under CQL's semantics: %s", (query) =>
+])("a key that replaces nulls works: %s", (query) =>
   withSession(async (session) => {
     const { warnings } = await session.send(`CREATE MATERIALIZED VIEW cql AS ${query}`)
     expect(warnings.filter((text) => !READ_COSTS.test(text))).toEqual([])
@@ -148,8 +148,8 @@ test.for([
 test("a read by a column that can be null uses the key", () =>
   withSession(async (session) => {
     await session.run([
-      "CREATE MATERIALIZED VIEW m AS SELECT user_id, total, count(*) AS n FROM orders GROUP BY 1, 2 WITH semantics = 'sql'",
-      "CREATE MATERIALIZED VIEW above AS SELECT * FROM m WHERE n > 0 WITH semantics = 'sql'",
+      "CREATE MATERIALIZED VIEW m AS SELECT user_id, total, count(*) AS n FROM orders GROUP BY 1, 2",
+      "CREATE MATERIALIZED VIEW above AS SELECT * FROM m WHERE n > 0",
       "WAIT FOR VIEW above",
     ])
     for (const view of ["m", "above"]) {
@@ -168,7 +168,7 @@ test("a read by a column that can be null uses the key", () =>
 test("columns get PostgreSQL's names and order", () =>
   withSession(async (session) => {
     const query = "SELECT max(total), a, count(*), max(b), CAST(b AS text), a + 1 FROM orders GROUP BY a, b"
-    await session.run([`CREATE MATERIALIZED VIEW m AS ${query} WITH semantics = 'sql'`, "WAIT FOR VIEW m"])
+    await session.run([`CREATE MATERIALIZED VIEW m AS ${query}`, "WAIT FOR VIEW m"])
     expect(Object.keys((await session.rows("SELECT * FROM m"))[0]!)).toEqual([
       "max",
       "a",

@@ -1,14 +1,12 @@
-// An expression keeps the semantics of the view that defines it, wherever it is evaluated.
+// An expression of a view follows SQL wherever it is evaluated, and a query on a table keeps CQL's rules.
 import { expect, test } from "vitest"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { Session } from "./harness/session.ts"
 
-const SQL = "WITH semantics = 'sql'"
-
 interface Database {
   run(text: string): Promise<unknown[][]>
-  /** Creates the view, and waits for it. Returns the warnings. */
-  view(name: string, query: string): Promise<readonly string[]>
+  /** Creates the view, and waits for it. */
+  view(name: string, query: string): Promise<void>
 }
 
 async function start(nodes = 1): Promise<Database> {
@@ -20,64 +18,48 @@ async function start(nodes = 1): Promise<Database> {
   await run("INSERT INTO t (id, g, n, x, opened, closed) VALUES (1, 1, 1, 2.7, '2024-01-01', '2024-01-02 01:00Z')")
   await run("INSERT INTO t (id, g, n, x, opened, closed) VALUES (2, 1, 2, 0.6, '2024-01-03', '2024-01-03 02:00Z')")
   const view: Database["view"] = async (name, query) => {
-    const { warnings } = await cluster.wait(session.send(`CREATE MATERIALIZED VIEW ${name} AS ${query}`))
+    await run(`CREATE MATERIALIZED VIEW ${name} AS ${query}`)
     await run(`WAIT FOR VIEW ${name}`)
-    return warnings
   }
   return { run, view }
 }
 
-// Under 'sql' the cast rounds 2.7 and 0.6 to 3 and 1, and under 'cql' it truncates them to 2 and 0.
+// The cast rounds 2.7 and 0.6 to 3 and 1, whereas CQL's would truncate them to 2 and 0.
 test.for([
-  ["a column", "SELECT id, x::int AS r FROM t", [1, 3], [0, 2]],
-  ["a key", "SELECT id, x::int AS r FROM t PRIMARY KEY (r, id)", [1, 3], [0, 2]],
-  ["a filter", "SELECT id, id AS r FROM t WHERE x::int = 1", [2], []],
-  ["a constant", "SELECT id, id AS r FROM t WHERE n = CAST(1.6 AS int)", [2], [1]],
-  ["an aggregate's argument", "SELECT g, max(x::int) AS r FROM t WHERE g > 0 GROUP BY g", [3], [2]],
-  ["a group", "SELECT g, max(x)::int AS r FROM t WHERE g > 0 GROUP BY g", [3], [2]],
-  ["a join", "SELECT a.id, (a.x * b.n)::int AS r FROM t a JOIN t b ON a.g = b.id", [1, 3], [0, 2]],
+  ["a column", "SELECT id, x::int AS r FROM t", [1, 3]],
+  ["a key", "SELECT id, x::int AS r FROM t PRIMARY KEY (r, id)", [1, 3]],
+  ["a filter", "SELECT id, id AS r FROM t WHERE x::int = 1", [2]],
+  ["a constant", "SELECT id, id AS r FROM t WHERE n = CAST(1.6 AS int)", [2]],
+  ["an aggregate's argument", "SELECT g, max(x::int) AS r FROM t WHERE g > 0 GROUP BY g", [3]],
+  ["a group", "SELECT g, max(x)::int AS r FROM t WHERE g > 0 GROUP BY g", [3]],
+  ["a join", "SELECT a.id, (a.x * b.n)::int AS r FROM t a JOIN t b ON a.g = b.id", [1, 3]],
   [
     "a ranking",
     "SELECT id, (x * rank() OVER (ORDER BY id))::int AS r FROM t QUALIFY rank() OVER (ORDER BY id) <= 1",
     [3],
-    [2],
   ],
-  ["a stage", "SELECT g, m::int AS r FROM (SELECT g, max(x) AS m FROM t WHERE g > 0 GROUP BY g)", [3], [2]],
-  ["a union", "SELECT id, x::int AS r FROM t WHERE id = 1 UNION ALL SELECT id, n FROM t WHERE id = 1", [1, 3], [1, 2]],
-] as const)("the semantics apply in %s", async ([, query, inSql, inCql]) => {
+  ["a stage", "SELECT g, m::int AS r FROM (SELECT g, max(x) AS m FROM t WHERE g > 0 GROUP BY g)", [3]],
+  ["a union", "SELECT id, x::int AS r FROM t WHERE id = 1 UNION ALL SELECT id, n FROM t WHERE id = 1", [1, 3]],
+] as const)("SQL's rules apply in %s", async ([, query, expected]) => {
   const { run, view } = await start()
-  await view("s", `${query} ${SQL}`)
-  await view("c", query)
-  expect((await run("SELECT r FROM s")).flat().map(Number).sort()).toEqual(inSql)
-  expect((await run("SELECT r FROM c")).flat().map(Number).sort()).toEqual(inCql)
-})
-
-test("views and queries apply their own semantics to the values of a view with others", async () => {
-  const { run, view } = await start()
-  await view("s", `SELECT id, x, x::int AS a FROM t WHERE x::int = 3 ${SQL}`)
-  await view("c", "SELECT id, x, a, (a * x)::int AS b FROM s")
-  await view("s2", `SELECT id, a, b, (b + x)::int AS d FROM c WHERE id > 0 PRIMARY KEY (b, id) ${SQL}`)
-  await view("c2", "SELECT id, (x * 0.95 + a)::int AS e FROM s")
-  expect(await run("SELECT a, b, d FROM s2")).toEqual([[3, 8, 11]])
-  expect(await run("SELECT e FROM c2")).toEqual([[5]])
-  expect(await run("SELECT x::int AS r FROM s")).toEqual([[3]])
-  expect(await run("SELECT x::int AS r FROM c")).toEqual([[2]])
+  await view("s", query)
+  expect((await run("SELECT r FROM s")).flat().map(Number).sort()).toEqual(expected)
 })
 
 test("a query on a table keeps CQL's answer when a view serves it", async () => {
   const { run, view } = await start()
-  const options = `${SQL} AND query_rewrite = true AND synchronous_updates = true`
+  const options = `WITH query_rewrite = true AND synchronous_updates = true`
   await view("rows", `SELECT g, id, x FROM t WHERE g > 0 PRIMARY KEY (g, id) ${options}`)
   await view("groups", `SELECT g, max(CAST(x AS int)) FROM t WHERE g > 0 GROUP BY g ${options}`)
   expect(await run("SELECT CAST(x AS int) AS r FROM t WHERE g = 1")).toEqual([[2], [0]])
   expect(await run("SELECT max(CAST(x AS int)) AS r FROM t WHERE g = 1")).toEqual([[2]])
 })
 
-test.for(["", SQL])("views subtract and compare times %s", async (option) => {
+test("views subtract and compare times", async () => {
   const { run, view } = await start()
-  await view("slow", `SELECT id, closed - opened AS took FROM t WHERE closed - opened > INTERVAL '1 day' ${option}`)
+  await view("slow", `SELECT id, closed - opened AS took FROM t WHERE closed - opened > INTERVAL '1 day'`)
   const span = "max(closed) - min(opened)"
-  await view("spans", `SELECT g, ${span} AS took FROM t WHERE g > 0 GROUP BY g HAVING ${span} >= 50h ${option}`)
+  await view("spans", `SELECT g, ${span} AS took FROM t WHERE g > 0 GROUP BY g HAVING ${span} >= 50h`)
   expect(await run("SELECT id, took::text AS took FROM slow")).toEqual([[1, "1 day 01:00:00"]])
   expect(await run("SELECT took::text AS took FROM spans WHERE took < '3 days'")).toEqual([["2 days 02:00:00"]])
 })
@@ -114,8 +96,8 @@ test.for([
   ["a named view", "SELECT * FROM named WHERE r > 6"],
 ] as const)("a division by zero in %s fails reads until the row is corrected", async ([, query]) => {
   const { run, view } = await start(2)
-  await view("named", `${GROUPS} ${SQL}`)
-  await view("v", `${query} ${SQL}`)
+  await view("named", GROUPS)
+  await view("v", query)
   const read = async (): Promise<unknown[][]> => {
     await run("WAIT FOR VIEW v")
     return await run("SELECT r FROM v")
@@ -133,15 +115,12 @@ test("other rows can be read, and keep changing, while one fails", async () => {
   const { run, view } = await start()
   await run("INSERT INTO t (id, g, n) VALUES (3, 2, 0)")
   await run("INSERT INTO t (id, g, n) VALUES (4, 3, 20)")
-  await view("named", `${GROUPS} HAVING 10 / min(n) > 0 ${SQL}`)
-  await view("v", `SELECT g, r FROM named PRIMARY KEY (g) ${SQL}`)
-  await view("c", "SELECT g, r FROM named PRIMARY KEY (g)")
+  await view("named", `${GROUPS} HAVING 10 / min(n) > 0`)
+  await view("v", `SELECT g, r FROM named PRIMARY KEY (g)`)
   await run("UPDATE t SET n = 5 WHERE id = 1")
   await run("WAIT FOR VIEW v")
   expect(await run("SELECT * FROM v WHERE g IN (1, 3)")).toEqual([[1, 5]])
   await expect(run("SELECT * FROM v WHERE g = 2")).rejects.toThrow("division by zero (division_by_zero)")
-  // Under 'cql' a condition that fails is not met.
-  expect(await run("SELECT * FROM c")).toEqual([[1, 5]])
   await run("DELETE FROM t WHERE id = 3")
   await run("WAIT FOR VIEW v")
   expect(await run("SELECT * FROM v")).toEqual([[1, 5]])
@@ -150,25 +129,10 @@ test("other rows can be read, and keep changing, while one fails", async () => {
 test("a condition guards against a failure", async () => {
   const { run, view } = await start()
   await run("UPDATE t SET n = 0 WHERE id = 2")
-  await view("v", `SELECT id, 10 / n AS r FROM t WHERE 10 / n > 1 AND n <> 0 ${SQL}`)
-  await view("w", `SELECT id, 10 / n AS r FROM t WHERE n <> 0 OR n IS NULL ${SQL}`)
+  await view("v", `SELECT id, 10 / n AS r FROM t WHERE 10 / n > 1 AND n <> 0`)
+  await view("w", `SELECT id, 10 / n AS r FROM t WHERE n <> 0 OR n IS NULL`)
   expect(await run("SELECT * FROM v")).toEqual([[1, 10]])
   expect(await run("SELECT * FROM w WHERE r > 1 ALLOW FILTERING")).toEqual([[1, 10]])
-})
-
-test.for([
-  [
-    "SELECT id, n * 0.1 AS a, x::int AS b, log(x) AS c FROM t",
-    "for decimal literals, int * decimal, CAST(double AS int), log(double). Create it WITH semantics = 'sql'",
-  ],
-  ["SELECT id FROM t WHERE x > 1 / 2", "for int / int."],
-  ["SELECT g, avg(n) FROM t WHERE g > 0 GROUP BY g ORDER BY 2 LIMIT 1", "for avg(int)."],
-  ["SELECT id, coalesce(x, 0.5) AS a, closed - opened AS b FROM t WHERE n > 1.5", undefined],
-  ["SELECT * FROM t WHERE id = 1 / 2 PRIMARY KEY (id)", undefined],
-  [`SELECT id, n * 0.1 AS a FROM t ${SQL}`, undefined],
-] as const)("warns where %s may differ from SQL", async ([query, expected]) => {
-  const warnings = (await (await start()).view("v", query)).filter((text) => text.includes("follows CQL"))
-  expect(warnings).toEqual(expected === undefined ? [] : [expect.stringContaining(expected)])
 })
 
 const LONG = "n * interval '2000000 hours'"
@@ -180,7 +144,7 @@ test.for([
 ])("a time out of range fails reads, and stalls no stage, in %s", async ([query, wrong, right]) => {
   const { run, view } = await start()
   await run(`UPDATE t SET ${wrong} WHERE id = 2`)
-  await view("v", `${query} ${SQL}`)
+  await view("v", query)
   await expect(run("SELECT r FROM v")).rejects.toMatchObject({ functionName: expect.any(String) as unknown })
   await run(`UPDATE t SET ${right} WHERE id = 2`)
   await run("WAIT FOR VIEW v")

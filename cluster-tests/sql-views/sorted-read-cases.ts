@@ -40,7 +40,7 @@ const EXPRESSIONS = [...COLUMNS, "b", "v.c", "(b + c)", "-c", "b % 2", "coalesce
 const ON_KEY = ["", "", "a = 1", "v.a = 2", "a IN (2, 0, 1)"]
 const FILTERS = ["", "", "", "(a = 1 OR b > 2)", "c > 0", "b >= 1", "(t LIKE 'a%' OR v.c IS NULL)", "b NOT IN (1, 7)"]
 
-export function drawRead(random: Random, semantics: string): SortedRead {
+export function drawRead(random: Random): SortedRead {
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)]!
   const isDistinct = random.below(5) === 0
   // A third of the reads can use the stored order.
@@ -50,7 +50,7 @@ export function drawRead(random: Random, semantics: string): SortedRead {
     const at = selected.indexOf(expression)
     const direction = pick(["", "ASC", "DESC", "DESC"])
     const nulls = pick(["", "", "NULLS FIRST", "NULLS LAST"])
-    const usual = semantics === "sql" && direction === "DESC" ? "NULLS FIRST" : "NULLS LAST"
+    const usual = direction === "DESC" ? "NULLS FIRST" : "NULLS LAST"
     return {
       name: names[at]!,
       cql: `${pick([expression, names[at], at + 1])} ${direction} ${nulls}`,
@@ -62,7 +62,7 @@ export function drawRead(random: Random, semantics: string): SortedRead {
   const start = `SELECT ${isDistinct ? "DISTINCT " : ""}${list} FROM v ${where && `WHERE ${where}`}`
   const text = (language: "cql" | "sql"): string =>
     keys.length === 0 ? start : `${start} ORDER BY ${keys.map((key) => key[language]).join(", ")}`
-  const [from, count] = [pick([0, 1, 2, 5, 50]), pick([1, 2, 7, Infinity, semantics === "sql" ? 0 : 3])]
+  const [from, count] = [pick([0, 1, 2, 5, 50]), pick([1, 2, 7, Infinity, 0])]
   const limits =
     count === Infinity
       ? `${pick(["", "LIMIT ALL"])} OFFSET ${from}`

@@ -44,18 +44,18 @@ async function withView(
 }
 
 const CASES = Object.keys(VIEWS)
-  .flatMap((kind) => ["sql", "cql"].map((semantics) => ({ kind, semantics })))
+  .flatMap((kind) => [{ kind }, { kind }])
   .flatMap((each) => (["production", "small"] as const).map((mode) => ({ ...each, mode })))
   .map((each, seed) => ({ ...each, seed }))
 
-test.for(CASES)("reads of a $kind view agree with SQLite: $semantics, $mode sizes", ({ kind, semantics, mode, seed }) =>
-  withView(`${VIEWS[kind]} WITH semantics = '${semantics}'`, seed, mode, async (session) => {
+test.for(CASES)("reads of a $kind view agree with SQLite: $mode sizes, seed $seed", ({ kind, mode, seed }) =>
+  withView(VIEWS[kind]!, seed, mode, async (session) => {
     const random = session.cluster.simulation.random.child("reads")
     using sqlite = new Sqlite(await readBase([COPY], (text) => session.rows(text)), [])
     const read = (text: string): Promise<Row[]> =>
       session.rows(text, { pageSize: [0, 1, 2, 3, 100][random.below(5)]!, isPrepared: random.below(2) === 0 })
     for (let count = 0; count < READS; count++) {
-      const { cql, sql, ordered, limits, from, to } = drawRead(random, semantics)
+      const { cql, sql, ordered, limits, from, to } = drawRead(random)
       const [rows, expected] = [await read(cql), sqlite.rows(sql)]
       const keysOf = (all: readonly Row[]): string[] => all.map((row) => rowText(row, ordered))
       expectRows(cql, rows, expected)

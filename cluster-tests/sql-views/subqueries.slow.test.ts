@@ -19,22 +19,21 @@ const NULLS = [
 ]
 const STEPS = [[], NULLS, exampleWrites(1, TABLES), ["DELETE FROM orders WHERE shop IN (0, 1, 2)"]]
 
-async function compare(session: Session, semantics: string): Promise<void> {
+async function compare(session: Session): Promise<void> {
   const { cql, sql } = drawQuery(session.cluster.simulation.random.child("query"))
   await session.run([CREATE_KEYSPACE, ...TABLES.map(createTable), ...exampleWrites(0, TABLES)])
-  await session.send(`CREATE MATERIALIZED VIEW v AS ${cql} WITH semantics = '${semantics}'`)
+  await session.send(`CREATE MATERIALIZED VIEW v AS ${cql}`)
   for (const writes of STEPS) {
     await session.run([...writes, "WAIT FOR VIEW v"])
     using sqlite = new Sqlite(await readBase(TABLES, (text) => session.rows(text)), [])
     const expected = sqlite.rows(sql)
-    const columns = semantics === "sql" ? "*" : Object.keys(expected[0] ?? { "*": 0 }).join()
-    expectRows(cql, await session.rows(`SELECT ${columns} FROM v`), expected)
+    expectRows(cql, await session.rows("SELECT * FROM v"), expected)
   }
 }
 
 test.for(seedBlock(6, 40, 0))("a view agrees with SQLite, seed %i", async (seed) => {
   const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
-  await cluster.wait(compare(new Session(cluster), seed % 2 === 0 ? "sql" : "cql"))
+  await cluster.wait(compare(new Session(cluster)))
 })
 
 test("views with subqueries and set operators work from CREATE to DROP", () => {

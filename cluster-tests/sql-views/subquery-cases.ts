@@ -1,5 +1,5 @@
-// Draws subqueries in expressions, set operators, and RIGHT, FULL and CROSS JOIN. They treat nulls as SQL does under both
-// semantics, so most queries are the same in SQLite.
+// Draws subqueries in expressions, set operators, and RIGHT, FULL and CROSS JOIN. Most queries are
+// the same in SQLite.
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "../../simulation/operator/draws.ts"
 import type { Query } from "./harness/feature.ts"

@@ -11,7 +11,7 @@ export interface Definition {
   readonly hasExtensions: boolean
 }
 
-/** The definitions from this index on use `semantics = 'sql'`, or need lowering, or both. */
+/** The definitions from this index on name `semantics = 'sql'`, or need lowering, or both. */
 export const FIRST_SQL = 5000
 /** Four in five of those use `'sql'`. */
 const COUNT = 7500

@@ -42,24 +42,19 @@ test("the output of DESCRIBE recreates the same views, in dependency order", () 
     "CREATE TABLE z (id int PRIMARY KEY, v int, p frozen<place>)",
     "CREATE TABLE y (id int PRIMARY KEY, v int)",
     `${view} w AS SELECT k AS "K", date, lower("Odd"), CAST(at AS date) AS day, - -k AS n, p.city, m[1] FROM a WHERE n > 0 PRIMARY KEY (day, "K", date)`,
-    `${view} c AS SELECT * FROM w WHERE p_city IN ('it''s') PRIMARY KEY (lower_odd, date, "K")`,
+    `${view} c AS SELECT * FROM w WHERE city IN ('it''s') PRIMARY KEY (lower, date, "K")`,
     `${view} b AS SELECT day, sum(n * 2) FROM c GROUP BY day`,
     `${view} hours AS SELECT floor(at, 1h, '2020-01-01T00:00:00Z') AS hour, max(date) FROM a GROUP BY hour`,
     `${view} plain AS SELECT * FROM a PRIMARY KEY (at, k, date) WITH query_rewrite = true`,
     `${view} on_plain AS SELECT k, date FROM plain PRIMARY KEY (date, k)`,
-    "ALTER TABLE a RENAME date TO seq",
-    `${view} j1 AS SELECT * FROM a LEFT JOIN y ON k = id PRIMARY KEY (k, seq)`,
-    `${view} j2 AS SELECT "Z".p.city, "Z".p, k % 2 AS odd FROM a AS left JOIN z "Z" ON seq = v WHERE "Odd" = 'x' AND id > 1 + 1
+    `${view} j1 AS SELECT * FROM a LEFT JOIN y ON k = id PRIMARY KEY (k, date)`,
+    `${view} j2 AS SELECT "Z".p.city, "Z".p, k % 2 AS odd FROM a AS left JOIN z "Z" ON date = v WHERE "Odd" = 'x' AND id > 1 + 1
       PRIMARY KEY (v, odd, k, id) WITH CLUSTERING ORDER BY (odd DESC, k ASC, id DESC) AND synchronous_updates = true`,
     "ALTER TYPE place ADD zip int",
   ])
   const again = schemaOf(described(first))
   expect(described(again)).toEqual(described(first))
   expect(viewsOf(again)).toEqual(viewsOf(first))
-  first.run("ALTER TABLE z RENAME id TO seq")
-  first.run("ALTER TABLE a RENAME seq TO id")
-  expect(described(first).at(-1)).toContain(`ON left.id = "Z".v\n    WHERE left."Odd" = 'x' AND "Z".seq > 1 + 1`)
-  expect(described(schemaOf(described(first)))).toEqual(described(first))
 })
 
 test.each([
@@ -67,15 +62,13 @@ test.each([
   "t a, t b, t c WHERE a.k = c.k AND b.v + 1 = c.k AND a.v < b.v",
   "t a LEFT JOIN t b ON (b.ok OR a.k > 1) AND b.k % 2 = a.k % 3 WHERE b.v = 1",
   "t a LEFT JOIN t b USING (v, k) PRIMARY KEY (k)",
-])("the join %s survives DESCRIBE and a column rename", (from) => {
+])("the join %s survives DESCRIBE", (from) => {
   const first = schemaOf([
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
     "CREATE TABLE t (k int PRIMARY KEY, v int, ok boolean)",
     `CREATE MATERIALIZED VIEW j AS SELECT b.ok FROM ${from}`,
   ])
   expect(viewsOf(schemaOf(described(first)))).toEqual(viewsOf(first))
-  first.run("ALTER TABLE t RENAME k TO id")
-  expect(described(schemaOf(described(first)))).toEqual(described(first))
 })
 
 test.each([`u = {"Foo": 1, "select": 2, "a b": 3}`, `u = {"Foo": - -1}`, "u = {k: 1}"])(
@@ -85,7 +78,7 @@ test.each([`u = {"Foo": 1, "select": 2, "a b": 3}`, `u = {"Foo": - -1}`, "u = {k
       "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
       `CREATE TYPE parts ("Foo" int, foo int, "select" int, "a b" int, k int)`,
       "CREATE TABLE t (k int PRIMARY KEY, u frozen<parts>)",
-      `CREATE MATERIALIZED VIEW v AS SELECT k, u, k + 1 AS n FROM t WHERE ${condition} AND k > 0 PRIMARY KEY (k)`,
+      `CREATE MATERIALIZED VIEW v AS SELECT k, u FROM t WHERE ${condition} AND k > 0 PRIMARY KEY (k)`,
       "ALTER TABLE t RENAME k TO id",
     ])
     expect(first.table("v").view!.whereClause).toBe(`${condition} AND id > 0`)

@@ -79,7 +79,11 @@ beforeAll(() => {
 })
 
 test("random selectors, conditions and filtered aggregates agree with SQLite", () => {
-  const plain = (value: unknown): unknown => (value === null || typeof value === "string" ? value : Number(value))
+  const plain = (value: unknown): unknown => {
+    if (value === null || typeof value === "string") return value
+    const { unscaled, scale } = value as { unscaled?: bigint; scale?: number }
+    return unscaled === undefined ? Number(value) : Number(`${unscaled}e${-scale!}`)
+  }
   for (let seed = 0; seed < EXPRESSIONS; seed++) {
     const random = new SimulatedRandom(seed)
     const [condition, number, text] = ["C", "N", "T"].map((symbol) => draw(random, symbol, 3))

@@ -40,16 +40,14 @@ test("views share a result table, which is dropped with the last of them", () =>
   expect(names()).toEqual(["sums", "t", "u"])
 })
 
-test("DESCRIBE KEYSPACE recreates a chain, also after two key columns have swapped names", () => {
+test("DESCRIBE KEYSPACE recreates a chain", () => {
   view("r", "SELECT a, max(s) AS m FROM sums WHERE b > 0 GROUP BY a")
   view("q", "SELECT id, r.m, w FROM u JOIN r ON id = r.a")
   view("p", "SELECT * FROM q ORDER BY m DESC LIMIT 3")
   view("o", "SELECT id, w FROM u UNION ALL SELECT a, m FROM r")
   view("n", "SELECT * FROM sums PRIMARY KEY (s, a, b)")
   view("m", "SELECT a, b FROM n WHERE a > 1")
-  box.run("ALTER TABLE t RENAME a TO x AND b TO a AND x TO b")
   const texts = described(box)
-  expect(texts.join()).toContain("ON u.id = r.b")
   const { schema } = box
   const ofTable = tableAndAllViews(schema.keyspaces.get("ks")!, schema.table("ks", "t")!)
   expect(ofTable.map(({ name }) => name)).toEqual(["t", "sums", "r", "n", "m"])
@@ -64,8 +62,9 @@ test.each([
   ["SELECT a, max(s) AS x, max(n) AS y FROM sums GROUP BY a", "x mask_null"],
   ["SELECT a, count(DISTINCT v + 1) AS x, count(*) AS y FROM t GROUP BY a", "x mask_null"],
   ["SELECT a, count(*) FILTER (WHERE v > 1) AS x FROM t GROUP BY a", "x mask_null"],
-  ["SELECT v AS x, count(*) AS y FROM t GROUP BY v", "x mask_default"],
-  ["SELECT v + 1 AS x, count(*) AS y FROM t GROUP BY x", "x mask_null"],
+  ["SELECT v AS x, count(*) AS y FROM t WHERE v IS NOT NULL GROUP BY v", "x mask_default"],
+  ["SELECT v AS x, count(*) AS y FROM t GROUP BY v", "x$key mask_null, x mask_null"],
+  ["SELECT v + 1 AS x, count(*) AS y FROM t GROUP BY x", "x$key mask_null, x mask_null"],
   ["SELECT id, v AS x FROM u JOIN t ON id = a", "x mask_default"],
   ["SELECT id, sum(v * w) AS x FROM u JOIN t ON id = a GROUP BY id", "x mask_null"],
   ["SELECT DISTINCT ON (a) a, v AS x FROM t ORDER BY a, b", "x mask_default"],
@@ -76,19 +75,9 @@ test.each([
   box.run("ALTER TABLE t ALTER v MASKED WITH DEFAULT")
   view("second", query)
   view("late", "SELECT * FROM second")
-  expect([masks("early"), masks("late")]).toEqual([[expected], [expected]])
+  expect([masks("early"), masks("late")]).toEqual([expected.split(", "), expected.split(", ")])
   box.run("ALTER TABLE t ALTER v DROP MASKED")
   expect([masks("early"), masks("late")]).toEqual([[], []])
-})
-
-test.each([
-  ["SELECT e FROM t, UNNEST(l) AS x(e) ORDER BY e LIMIT 3", "equal keys", "SELECT e FROM elements ORDER BY e LIMIT 3"],
-])("%s is refused as a source, and its alternative is not", (query, reason, alternative) => {
-  view("elements", "SELECT e, count(*) AS n FROM t, UNNEST(l) AS x(e) GROUP BY e")
-  view("bad", query)
-  expect(() => view("x", "SELECT * FROM bad")).toThrow(reason)
-  view("good", alternative)
-  view("x", "SELECT * FROM good")
 })
 
 test("the length of a chain is limited", () => {

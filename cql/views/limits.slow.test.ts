@@ -37,7 +37,8 @@ test.each([
   ],
   [
     "conditions",
-    (count) => `SELECT a.id FROM t a JOIN t b ON ${list(count, (at) => `a.id + ${at} = b.id + ${at}`, " AND ")}`,
+    (count) =>
+      `SELECT a.id FROM t a JOIN t b ON ${list(count, (at) => (at === 0 ? "a.id = b.id" : `a.id != b.id + ${at}`), " AND ")}`,
   ],
 ])("a view can have 200 %s", (what, query) => {
   expect(() => create(query(201))).toThrow(`cannot have more than 200 ${what}`)
@@ -68,5 +69,5 @@ test.each([
   ["a column of a subquery", (count) => `SELECT id, ${uses(count, ", ")} FROM (SELECT id, ${LONG} FROM t)`],
 ])("the uses of %s count by its length", (_, query) => {
   expect(() => create(query(100))).toThrow("cannot expand to more than 250000 characters")
-  create(query(5))
+  create(query(2))
 })

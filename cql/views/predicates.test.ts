@@ -62,8 +62,8 @@ test("IS NOT NULL applies in SQL, even if Cassandra would accept the normalized 
 })
 
 test.each([
-  ["SELECT k, c, lower(s), a + 1 AS n FROM t WHERE n > 1 PRIMARY KEY (k, c)", undefined],
-  ["SELECT a, sum(b * 2) AS n FROM t GROUP BY a HAVING n > 1", undefined],
+  ["SELECT k, c, lower(s), a + 1 AS n FROM t WHERE n > 1 PRIMARY KEY (k, c)", true],
+  ["SELECT a, sum(b * 2) AS n FROM t GROUP BY a HAVING n > 1", true],
   ["SELECT t.a + u.a AS n FROM t JOIN t u ON t.k = u.k AND t.c = u.c PRIMARY KEY ((t.k, t.c))", undefined],
   ["SELECT * FROM t WHERE a != 1 PRIMARY KEY (k, c)", true],
   ["SELECT * FROM t WHERE m = {1: 1} PRIMARY KEY (k, c)", true],
@@ -98,23 +98,20 @@ test.each([
   expect(created(`${clauses} AS SELECT * FROM t`)).toEqual(created(`AS SELECT * FROM t WITH ${options}`))
 })
 
-test.each(
-  ["cql", "sql"].flatMap((semantics) =>
-    [
-      "SELECT * FROM e WHERE k IS NOT NULL AND at > 'now' PRIMARY KEY (at, k)",
-      "SELECT k, at FROM e WHERE at IN ('NOW', '2020-01-01')",
-      "SELECT k, at FROM e WHERE 'now' < at AND s = 'now'",
-      "SELECT k, at FROM e WHERE at > TIMESTAMPTZ 'now'",
-      "SELECT k, at FROM e WHERE pair = ('now', 'now')",
-      "WITH r AS (SELECT * FROM e WHERE at > 'now') SELECT k FROM r UNION SELECT k + 1 FROM r",
-      "SELECT k, at FROM e WHERE at BETWEEN '2020-01-01' AND 'now'",
-      "SELECT k, count(*) AS n FROM e WHERE seen <= 'now' GROUP BY k",
-      "SELECT e.k, e.at FROM e JOIN d ON d.k = e.k WHERE e.at > 'now'",
-      "SELECT k, at FROM e WHERE at > 'now' UNION ALL SELECT k, at FROM e WHERE seen < 'now'",
-      "SELECT max(n) AS most FROM (SELECT k, count(*) AS n FROM e WHERE at > 'now' GROUP BY k) AS g",
-    ].map((query) => `${query} WITH semantics = '${semantics}'`),
-  ),
-)("DESCRIBE keeps the time that 'now' had in %s", (definition) => {
+test.each([
+  "SELECT * FROM e WHERE k IS NOT NULL AND at > 'now' PRIMARY KEY (at, k)",
+  "SELECT * FROM e WHERE k IS NOT NULL AND at > 'now' PRIMARY KEY (at, k) WITH semantics = 'sql'",
+  "SELECT k, at FROM e WHERE at IN ('NOW', '2020-01-01')",
+  "SELECT k, at FROM e WHERE 'now' < at AND s = 'now'",
+  "SELECT k, at FROM e WHERE at > TIMESTAMPTZ 'now'",
+  "SELECT k, at FROM e WHERE pair = ('now', 'now')",
+  "WITH r AS (SELECT * FROM e WHERE at > 'now') SELECT k FROM r UNION SELECT k + 1 FROM r",
+  "SELECT k, at FROM e WHERE at BETWEEN '2020-01-01' AND 'now'",
+  "SELECT k, count(*) AS n FROM e WHERE seen <= 'now' GROUP BY k",
+  "SELECT e.k, e.at FROM e JOIN d ON d.k = e.k WHERE e.at > 'now'",
+  "SELECT k, at FROM e WHERE at > 'now' UNION ALL SELECT k, at FROM e WHERE seen < 'now'",
+  "SELECT max(n) AS most FROM (SELECT k, count(*) AS n FROM e WHERE at > 'now' GROUP BY k) AS g",
+])("DESCRIBE keeps the time that 'now' had in %s", (definition) => {
   const sandbox = new SchemaSandbox()
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
   sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -141,7 +138,7 @@ test.each([
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
   sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   sandbox.run("CREATE TABLE e (k int, at timestamp, s text, pair tuple<text, timestamp>, PRIMARY KEY (k, at))")
-  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`)
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query}`)
   const text = createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
   expect(text).toContain("now'")
   expect(text).not.toContain("2023-11-14")

@@ -8,7 +8,7 @@ sandbox.run("CREATE TABLE t (k int PRIMARY KEY, s text, n int)")
 
 function refusalOf(rest: string): string {
   try {
-    sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT k,\n${rest} WITH semantics = 'sql'`)
+    sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT k,\n${rest}`)
     return "accepted"
   } catch (error) {
     return (error as Error).message

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from "vitest"
+import { beforeEach, expect, test } from "vitest"
 import { lookupIn } from "../../data/views/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
@@ -51,43 +51,41 @@ const CASES = [
   ["SELECT id, mark, at FROM o, UNNEST(marks) WITH ORDINALITY AS e(mark, at)", "id at", "id mark"],
 ] as const
 
-describe.each(["sql", "cql"])("under '%s'", (semantics) => {
-  const create = (query: string, options = ""): unknown =>
-    sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query} WITH ${options} semantics = '${semantics}'`)
-  const described = (): string => createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
+const create = (query: string, options = ""): unknown =>
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query} ${options}`)
+const described = (): string => createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
 
-  test.each(CASES)("%s", (query, unique, others) => {
-    create(query)
-    const proven = `${unique}; ${others}`
-      .split("; ")
-      .filter(
-        (names) =>
-          names !== "" && isProvablyUnique(sandbox.descriptor.keyspaces[0]!, sandbox.table("v"), names.split(" ")),
-      )
-    expect(proven.join("; ")).toBe(unique)
-  })
-
-  test.each([
-    ["SELECT id, name FROM o JOIN u ON buyer = uid PRIMARY KEY (id)", ""],
-    ["SELECT name FROM o LEFT JOIN u ON buyer = uid PRIMARY KEY (o.id)", ""],
-    [
-      "SELECT id, name, n FROM o JOIN u ON buyer = uid PRIMARY KEY (name, n, id)",
-      "CLUSTERING ORDER BY (n DESC, id ASC) AND",
-    ],
-    ["SELECT id, land FROM o JOIN u ON buyer = uid LEFT JOIN c ON city = cid PRIMARY KEY (id)", ""],
-    ["SELECT id, line, name FROM o JOIN u ON buyer = uid LEFT JOIN l ON oid = id PRIMARY KEY (id, line)", ""],
-    ["SELECT a.id, b.n FROM o a JOIN o b ON a.n = b.id PRIMARY KEY (id)", ""],
-  ])("a join takes a unique key, and DESCRIBE recreates it: %s", (query, options) => {
-    create(query, options)
-    const [text, { columns, view }] = [described(), sandbox.table("v")]
-    expect(view?.provenClustering).toBeDefined()
-    sandbox.run("DROP MATERIALIZED VIEW v")
-    sandbox.run(text)
-    expect([described(), sandbox.table("v").columns]).toEqual([text, columns])
-  })
-
-  test.each([
-    "SELECT id, name FROM o JOIN u ON n = city PRIMARY KEY (id)",
-    "SELECT uid, land FROM o JOIN u ON buyer = uid JOIN c ON city = cid PRIMARY KEY (uid)",
-  ])("a key that can repeat is refused: %s", (query) => expect(() => create(query)).toThrow(/primary key/i))
+test.each(CASES)("%s", (query, unique, others) => {
+  create(query)
+  const proven = `${unique}; ${others}`
+    .split("; ")
+    .filter(
+      (names) =>
+        names !== "" && isProvablyUnique(sandbox.descriptor.keyspaces[0]!, sandbox.table("v"), names.split(" ")),
+    )
+  expect(proven.join("; ")).toBe(unique)
 })
+
+test.each([
+  ["SELECT id, name FROM o JOIN u ON buyer = uid PRIMARY KEY (id)", ""],
+  ["SELECT name FROM o LEFT JOIN u ON buyer = uid PRIMARY KEY (o.id)", ""],
+  [
+    "SELECT id, name, n FROM o JOIN u ON buyer = uid PRIMARY KEY (name, n, id)",
+    "WITH CLUSTERING ORDER BY (n DESC, id ASC)",
+  ],
+  ["SELECT id, land FROM o JOIN u ON buyer = uid LEFT JOIN c ON city = cid PRIMARY KEY (id)", ""],
+  ["SELECT id, line, name FROM o JOIN u ON buyer = uid LEFT JOIN l ON oid = id PRIMARY KEY (id, line)", ""],
+  ["SELECT a.id, b.n FROM o a JOIN o b ON a.n = b.id PRIMARY KEY (id)", ""],
+])("a join takes a unique key, and DESCRIBE recreates it: %s", (query, options) => {
+  create(query, options)
+  const [text, { columns, view }] = [described(), sandbox.table("v")]
+  expect(view?.provenClustering).toBeDefined()
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  sandbox.run(text)
+  expect([described(), sandbox.table("v").columns]).toEqual([text, columns])
+})
+
+test.each([
+  "SELECT id, name FROM o JOIN u ON n = city PRIMARY KEY (id)",
+  "SELECT uid, land FROM o JOIN u ON buyer = uid JOIN c ON city = cid PRIMARY KEY (uid)",
+])("a key that can repeat is refused: %s", (query) => expect(() => create(query)).toThrow(/primary key/i))

@@ -48,10 +48,10 @@ function grouped(random: Random, name: string): View[] {
   const key = shuffled(random, [...ORDER_KEYS, "shop", "price"]).slice(0, 1 + random.below(2))
   const where = key.map((column) => `${column} IS NOT NULL`).join(" AND ")
   const having = pick(random, ["", "", "HAVING count(*) > 1"])
-  const query = (sum: string): string =>
-    `SELECT ${key.join(", ")}, count(*) AS n, count(note) AS notes, ${sum}(amount * quantity) AS revenue, ` +
+  const query =
+    `SELECT ${key.join(", ")}, count(*) AS n, count(note) AS notes, sum(amount * quantity) AS revenue, ` +
     `min(note) AS low, max(amount) AS high FROM orders WHERE ${where} GROUP BY ${key.join(", ")} ${having}`
-  return [{ name, cql: query("sum"), sql: query("total") }]
+  return [sameView(name, query)]
 }
 
 function joined(random: Random, name: string): View[] {

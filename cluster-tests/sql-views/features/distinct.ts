@@ -12,7 +12,7 @@ const ARGUMENTS = [
   "at",
   "length(note)",
   "(customer + product)",
-  "6 / quantity",
+  "6 / nullif(quantity, 0)",
   "coalesce(note, status)",
 ]
 
@@ -55,11 +55,11 @@ function grouped(random: Random, name: string): View {
     if (oneIn(random, 3)) return both`count(DISTINCT CASE WHEN ${condition} THEN ${value} END)`
     return both`count(DISTINCT ${value}) FILTER (WHERE ${condition})`
   }
-  const others = [count(), count(), both`count(*) - ${count()}`, same("count(*)"), same("max(6 / quantity)")]
+  const others = [count(), count(), both`count(*) - ${count()}`, same("count(*)"), same("max(6 / nullif(quantity, 0))")]
   for (let left = 3; left > 0; left--) others.push(sorting(random, expressions.draw("boolean", 1)))
   const aggregates = shuffled(random, [count(), ...others.filter(() => oneIn(random, 2))])
   const selectors = list([...keys, ...aggregates.map((each, at) => both`${each} AS ${`v${at}`}`)])
-  if (key.length === 0) return view(both`SELECT ${{ cql: "", sql: "'all' AS scope," }} ${selectors} ${from}`)
+  if (key.length === 0) return view(both`SELECT ${selectors} ${from}`)
   const having = oneIn(random, 3) ? both`HAVING ${count()} <> 1 OR ${pick(random, key)} IS NULL` : ""
   return view(both`SELECT ${selectors} ${from} GROUP BY ${key.join(", ")} ${having}`)
 }
@@ -72,7 +72,7 @@ function percentile(value: string, fraction: number): Query {
 }
 
 function sorting(random: Random, condition: Query): Query {
-  const number = pick(random, ["customer", "id", "6 / quantity"])
+  const number = pick(random, ["customer", "id", "6 / nullif(quantity, 0)"])
   const filter = oneIn(random, 2) ? both`FILTER (WHERE ${condition})` : ""
   const keys = `${pick(random, ARGUMENTS)} ${pick(random, ["ASC", "DESC"])} NULLS ${pick(random, ["FIRST", "LAST"])}`
   const array = (inner: string): Query => {

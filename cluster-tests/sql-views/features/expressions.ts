@@ -15,14 +15,14 @@ const INT_AGGREGATES: readonly Form[] = [
   "count(*)@",
   "count({text})@",
   "{min;max}({int})@",
-  ["sum({int})@", "coalesce(sum($1)@, 0)"],
-  ["avg({int})@", "coalesce(sum($1)@ / count($1)@, 0)"],
+  "sum({int})@",
+  "avg({int})@",
   ["max_by({int}, {text})@", firstBy("DESC")],
 ]
 const AGGREGATES: readonly Form[] = [
   ...INT_AGGREGATES,
   "{min;max}({text})@",
-  ["sum({double})@", "total($1)@"],
+  "sum({double})@",
   ["min_by({text}, {timestamp})@", firstBy("ASC")],
   ["variance({int})@", variance(1)],
   ["var_pop({double})@", variance(0)],
@@ -76,8 +76,8 @@ function filtered(random: Random, name: string): View[] {
   const query = both`SELECT ${namesOf(table.key)}, ${rest}`
   // The view adds its table's key columns, unless it selects them under another name.
   const omitsKey = oneIn(random, 3) && !/(shop|author|\bid) AS e/.test(text.cql)
-  const view = { name, ...query, ...(omitsKey ? { cql: `SELECT ${rest.cql}` } : {}) }
-  if (oneIn(random, 2)) return [view]
+  const view = { name, ...query }
+  if (oneIn(random, 2)) return [omitsKey ? { name, ...both`SELECT ${rest}` } : view]
   const inner = new Expressions(random, [...table.key, ...columns])
   const from = both`FROM ${name} WHERE ${inner.draw("boolean", 1)}`
   const outer = oneIn(random, 2)
@@ -86,7 +86,7 @@ function filtered(random: Random, name: string): View[] {
   return [view, { name: `${name}_outer`, ...outer }]
 }
 
-/** An expression for a key, and a WHERE that excludes nulls from its inputs. SQLite's also excludes a null key. */
+/** An expression for a key, and a WHERE that excludes nulls from its inputs. */
 function drawKey(random: Random, table: Table): { key: Query; where: Query } {
   const inputs = shuffled(
     random,
@@ -104,9 +104,7 @@ function drawKey(random: Random, table: Table): { key: Query; where: Query } {
   const condition = new Expressions(random, columnsOf(table)).draw("boolean", 1)
   const where = both`${used.map(({ name }) => `${name} IS NOT NULL AND `).join("")}(${condition})`
   const isColumn = /^\w+$/.test(key.cql)
-  return isColumn
-    ? drawKey(random, table)
-    : { key, where: { ...where, sql: `${where.sql} AND (${key.sql}) IS NOT NULL` } }
+  return isColumn ? drawKey(random, table) : { key, where }
 }
 
 function computedKey(random: Random, name: string): View[] {
@@ -134,7 +132,7 @@ function grouped(random: Random, name: string): View[] {
   const first = table.key[0]!.name
   const { key, where } = drawKey(random, table)
   const query = pick(random, [
-    both`SELECT ${{ cql: "", sql: "'all' AS scope," }} ${from} ${having}`,
+    both`SELECT ${from} ${having}`,
     both`SELECT ${first}, ${from} GROUP BY ${pick(random, [first, "1"])} ${having}`,
     both`SELECT ${key} AS k, ${results} FROM ${table.name} WHERE ${where} GROUP BY ${pick(random, [key, "k", "1"])} ${having}`,
     both`SELECT ${first}, ${key} AS k, ${results} FROM ${table.name} WHERE ${where} GROUP BY ${first}, k ${having}`,
@@ -156,7 +154,7 @@ function joined(random: Random, name: string): View[] {
 function drawRead(random: Random, view: string, columns: readonly Column[]): Read {
   // The last digits of a variance differ from SQLite's, which could change the result of a comparison.
   const exact = columns.filter(({ name, type }) => type !== "double" || name.length > 1)
-  const scope = new Expressions(random, exact, false)
+  const scope = new Expressions(random, exact)
   const selected = oneIn(random, 4)
     ? both`${aggregate(random, scope, AGGREGATES)} AS r`
     : selectors(random, scope, "r").text

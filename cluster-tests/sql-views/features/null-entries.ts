@@ -1,9 +1,8 @@
-// Views under 'sql' whose keys hold nulls without a stage.
+// Views whose keys hold nulls without a stage.
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
 import { type Feature, type View, sameView } from "../harness/feature.ts"
 
-const SQL = "WITH semantics = 'sql'"
 const KEYS = ["customer", "product", "quantity", "status", "note", "paid", "at", "price"]
 const CONDITIONS = ["", "", "WHERE amount > 0", "WHERE customer IS NOT NULL", "WHERE amount IS NULL OR id > 3"]
 const OTHERS = [
@@ -17,24 +16,18 @@ const OTHERS = [
 export const FEATURE: Feature = {
   name: "null-entries",
   draw: (random, name) =>
-    oneIn(random, 3) ? [sameView(name, pick(random, OTHERS), SQL)] : pick(random, [rekeyed, grouped])(random, name),
+    oneIn(random, 3) ? [sameView(name, pick(random, OTHERS))] : pick(random, [rekeyed, grouped])(random, name),
   examples: [],
 }
 
 function rekeyed(random: Random, name: string): View[] {
   if (oneIn(random, 3))
-    return [
-      sameView(name, "SELECT score, author, id, tags, votes FROM posts", `PRIMARY KEY (score, author, id) ${SQL}`),
-    ]
+    return [sameView(name, "SELECT score, author, id, tags, votes FROM posts", `PRIMARY KEY (score, author, id)`)]
   const columns = shuffled(random, [...drawKeys(random), "shop", "id"])
   // As in a table, 1.5 and 1.50 would be two partitions.
   const key = (columns[0] === "price" ? columns.toReversed() : columns).join(", ")
-  const view = sameView(
-    name,
-    `SELECT ${key}, amount FROM orders ${pick(random, CONDITIONS)}`,
-    `PRIMARY KEY (${key}) ${SQL}`,
-  )
-  return oneIn(random, 3) ? [view, sameView(`${name}_outer`, `SELECT * FROM ${name} WHERE id > 1`, SQL)] : [view]
+  const view = sameView(name, `SELECT ${key}, amount FROM orders ${pick(random, CONDITIONS)}`, `PRIMARY KEY (${key})`)
+  return oneIn(random, 3) ? [view, sameView(`${name}_outer`, `SELECT * FROM ${name} WHERE id > 1`)] : [view]
 }
 
 function grouped(random: Random, name: string): View[] {
@@ -43,10 +36,10 @@ function grouped(random: Random, name: string): View[] {
   const view = sameView(
     name,
     `SELECT ${key}, count(*) AS n, ${aggregate} AS a FROM orders ${pick(random, CONDITIONS)} GROUP BY ${key}`,
-    oneIn(random, 2) ? SQL : `PRIMARY KEY (${key}) ${SQL}`,
+    oneIn(random, 2) ? "" : `PRIMARY KEY (${key})`,
   )
   return oneIn(random, 3)
-    ? [view, sameView(`${name}_outer`, `SELECT a, count(*) AS m FROM ${name} GROUP BY a`, SQL)]
+    ? [view, sameView(`${name}_outer`, `SELECT a, count(*) AS m FROM ${name} GROUP BY a`)]
     : [view]
 }
 

@@ -9,7 +9,7 @@ interface Join {
   readonly key: string
   /** Terms that the key determines, which may be null. */
   readonly fixed: readonly string[]
-  /** Terms that may follow the key, and that exclude the rows in which they are null. */
+  /** Terms that may follow the key, and whose nulls WHERE excludes. */
   readonly terms: readonly string[]
   /** Terms that may follow the key, and that are null in unmatched rows. */
   readonly outerTerms?: readonly string[]
@@ -106,15 +106,14 @@ function grouped(random: Random, name: string, join: Join): View {
   const selected = [...terms, ...some(random, AGGREGATES)].map(named).join(", ")
   const groupBy = terms.map((term, index) => pick(random, [term, nameOf(term), String(index + 1)])).join(", ")
   const having = oneIn(random, 3) ? `HAVING ${pick(random, HAVING)}` : ""
-  const [cql, sql] = sources(random, join, terms).map(
-    (source) => `SELECT ${selected}, count(*) AS n ${source} GROUP BY ${groupBy} ${having}`,
+  return sameView(
+    name,
+    `SELECT ${selected}, count(*) AS n ${sourceOf(random, join, terms)} GROUP BY ${groupBy} ${having}`,
   )
-  return { name, cql: cql!, sql: sql! }
 }
 
 function ranked(random: Random, name: string, join: Join): View {
   const fixed = some(random, join.fixed)
-  // A term that follows the whole key of its table would keep its nulls.
   const terms = some(random, join.outerTerms ?? join.terms, 1).toSorted(
     (a, b) => Number(join.ties.includes(a)) - Number(join.ties.includes(b)),
   )
@@ -127,19 +126,15 @@ function ranked(random: Random, name: string, join: Join): View {
     `SELECT ${columns.map(nameOf).join(", ")}, n, n * 10 + shop AS code FROM (SELECT ${columns.map(named).join(", ")}, ` +
     `o.amount, o.shop, ${rank}() OVER (PARTITION BY ${partition} ORDER BY ${[...order, ...ties].join(", ")}) AS n ` +
     `${source}) WHERE ${limit}`
-  const [cql, sql] = sources(random, join, terms)
-  return { name, cql: query(cql, []), sql: query(sql, rank === "row_number" ? join.ties : []) }
+  const source = sourceOf(random, join, terms)
+  return { name, cql: query(source, []), sql: query(source, rank === "row_number" ? join.ties : []) }
 }
 
-/** Returns FROM and WHERE in both languages. */
-function sources(random: Random, join: Join, terms: readonly string[]): [cql: string, sql: string] {
+/** Returns FROM and WHERE. */
+function sourceOf(random: Random, join: Join, terms: readonly string[]): string {
   const conditions = oneIn(random, 3) ? [pick(random, CONDITIONS)] : []
   const notNull = [join.key, ...terms.filter((term) => join.terms.includes(term))].map((term) => `${term} IS NOT NULL`)
-  const text = (where: string[]): string =>
-    `FROM ${join.from} ${where.length > 0 ? "WHERE" : ""} ${where.join(" AND ")}`
-  // The key of a table determines its other terms, whose nulls the view would then keep.
-  const mayDetermine = terms.some((term) => join.ties.includes(term))
-  return [text(mayDetermine ? [...conditions, ...notNull] : conditions), text([...conditions, ...notNull])]
+  return `FROM ${join.from} WHERE ${[...conditions, ...notNull].join(" AND ")}`
 }
 
 function drawRead(random: Random, view: string): Read {

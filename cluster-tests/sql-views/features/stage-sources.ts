@@ -28,7 +28,7 @@ function draw(random: Random, name: string): View[] {
 /** Returns the source `cql`, which has an integer column `n`, and a chain of views on it. */
 export function drawCopies(random: Random, name: string, cql: string): View[] {
   const views = [
-    { name, cql, sql: cql.replace("SELECT count", "SELECT 'all' AS scope, count") },
+    sameView(name, cql),
     sameView(`${name}_copy`, `SELECT * FROM ${name}`),
     sameView(`${name}_counts`, `SELECT n, count(*) AS times FROM ${name} WHERE n IS NOT NULL GROUP BY n`),
     sameView(`${name}_by_count`, `SELECT times, n FROM ${name}_counts`, "PRIMARY KEY (times, n)"),

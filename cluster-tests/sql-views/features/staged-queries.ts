@@ -79,7 +79,7 @@ export const FEATURE: Feature = {
         `FROM ${SOLD} WHERE p.category IS NOT NULL GROUP BY p.category`,
     ),
     sameView("details", THREE_TABLES),
-    withScope("busiest", "SELECT shop, count(*) AS n FROM orders GROUP BY shop ORDER BY count(*) DESC, shop LIMIT 2"),
+    sameView("busiest", "SELECT shop, count(*) AS n FROM orders GROUP BY shop ORDER BY count(*) DESC, shop LIMIT 2"),
   ],
 }
 
@@ -96,14 +96,9 @@ function grouped(random: Random, name: string): View {
     ? "products p LEFT JOIN orders o ON o.product = p.id AND o.id > 1 WHERE p.id >= 0"
     : `${pick(random, JOINS)} ${pick(random, CONDITIONS)}`
   const select = `SELECT ${selected.join(", ")}, count(*) AS n FROM ${from}`
-  if (terms.length === 0) return withScope(name, select)
+  if (terms.length === 0) return sameView(name, select)
   const having = oneIn(random, 3) ? "HAVING n > 1 OR max(o.quantity) > 1" : ""
-  const order = oneIn(random, 4) ? `ORDER BY n DESC, ${keys.join(", ")} LIMIT 2` : ""
+  const order = oneIn(random, 4) ? `ORDER BY n DESC, ${keys.map((key) => `${key} NULLS LAST`).join(", ")} LIMIT 2` : ""
   const rest = `GROUP BY ${pick(random, [keys, terms]).join(", ")} ${having} ${order}`
-  const sql = `${select} ${terms.map((term) => `AND ${term} IS NOT NULL`).join(" ")} ${rest}`
-  return { ...(order === "" ? sameView : withScope)(name, sql), cql: `${select} ${rest}` }
-}
-
-function withScope(name: string, query: string): View {
-  return { name, cql: query, sql: `SELECT 'all' AS scope, * FROM (${query})` }
+  return sameView(name, `${select} ${rest}`)
 }

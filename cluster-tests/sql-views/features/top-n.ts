@@ -3,7 +3,7 @@ import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
 import { Expressions, both, same } from "../harness/expressions.ts"
 import { type Column, type Feature, type Query, type Read, type View, sameView } from "../harness/feature.ts"
-import { ORDERS, POSTS, type Table, columnsOf } from "../harness/tables.ts"
+import { ORDERS, POSTS, type Table, columnsOf, namesOf } from "../harness/tables.ts"
 
 interface Ranked {
   readonly table: Table
@@ -100,9 +100,9 @@ function windowed(name: string, ranked: Ranked, rank: string, outer: Query, sele
 
 function inSqlite(ranked: Ranked, rank: string, outer: string, selected: string): string {
   const ties = rank === "row_number" ? ranked.table.key.map(({ name }) => `, ${name}`).join("") : ""
-  const where = [`(${ranked.where.sql})`, ...termsOf(ranked).map((term) => `${term} IS NOT NULL`)].join(" AND ")
-  const inner = `SELECT ${selection(ranked)}, ${rank}() OVER (${windowOf(ranked)}${ties}) AS n FROM ${ranked.from} WHERE ${where}`
-  return `SELECT ${selected}${ranked.partition.length === 0 ? ", 'all' AS scope" : ""} FROM (${inner}) WHERE ${outer}`
+  const order = ranked.order.map(([term, way]) => [term, `${way} NULLS ${way === "ASC" ? "LAST" : "FIRST"}`] as const)
+  const inner = `SELECT ${selection(ranked)}, ${rank}() OVER (${windowOf({ ...ranked, order })}${ties}) AS n FROM ${ranked.from} WHERE ${ranked.where.sql}`
+  return `SELECT ${selected} FROM (${inner}) WHERE ${outer}`
 }
 
 function windowOf(ranked: Ranked): string {
@@ -124,7 +124,7 @@ function selection(ranked: Ranked): string {
 }
 
 function allColumns(ranked: Ranked): string {
-  return [...new Set([...columnsOf(ranked.table).map(({ name }) => name), ...termsOf(ranked).map(nameOf)])].join(", ")
+  return namesOf(columnsOf(ranked.table))
 }
 
 function nameOf(term: string): string {

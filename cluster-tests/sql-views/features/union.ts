@@ -85,7 +85,7 @@ function keyed(random: Random, name: string, query: string, added: readonly stri
   return {
     name,
     cql: `${query} PRIMARY KEY (${[`(${key.slice(0, split).join(", ")})`, ...key.slice(split)].join(", ")})${options}`,
-    sql: `SELECT * FROM (${query}) WHERE ${key.map((column) => `${column} IS NOT NULL`).join(" AND ")}`,
+    sql: query,
   }
 }
 
@@ -101,7 +101,6 @@ function drawOuter(random: Random, name: string, from: string): View {
       `SELECT * FROM (SELECT ${rows}, ${rank} FROM ${from} WHERE ${where}) WHERE n ${pick(random, ["<= 2", "= 2", "< 5"])}`,
     )
   }
-  const grouped = (sum: string): string =>
-    `SELECT ${by}, count(*) AS n, ${sum}(value) AS total, max(label) AS high FROM ${from} WHERE ${where} GROUP BY ${by}`
-  return { name, cql: grouped("sum"), sql: grouped("total") }
+  const grouped = `SELECT ${by}, count(*) AS n, sum(value) AS total, max(label) AS high FROM ${from} WHERE ${where} GROUP BY ${by}`
+  return sameView(name, grouped)
 }

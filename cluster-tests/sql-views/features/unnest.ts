@@ -1,7 +1,7 @@
 // Views with UNNEST or windows. SQLite gets the elements from json_each, and the windows from a list of offsets.
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
-import { Expressions, same } from "../harness/expressions.ts"
+import { Expressions, both, same } from "../harness/expressions.ts"
 import { type Column, type Feature, type Query, type View, sameView } from "../harness/feature.ts"
 import { POSTS, columnsOf, namesOf } from "../harness/tables.ts"
 
@@ -129,10 +129,7 @@ function ranked(name: string, from: From, where: Query, terms: readonly string[]
 }
 
 function query(selected: string, from: From, where: Query, key: readonly string[]): Query {
-  return {
-    cql: `SELECT ${selected} FROM ${from.cql} WHERE ${where.cql}`,
-    sql: `SELECT ${selected} FROM ${from.sql} WHERE (${where.sql})${key.map((term) => ` AND ${term} IS NOT NULL`).join("")}`,
-  }
+  return both`SELECT ${selected} FROM ${from} WHERE (${where})${key.map((term) => ` AND ${term} IS NOT NULL`).join("")}`
 }
 
 function rowOf({ added }: From): string[] {

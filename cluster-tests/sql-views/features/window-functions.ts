@@ -1,5 +1,5 @@
-// Window functions with every kind of frame. SQLite gets the same query, with CQL's sum of no rows and with the order of
-// nulls and ties spelled out.
+// Window functions with every kind of frame. SQLite gets the same query, with the order of nulls
+// and ties spelled out.
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
 import { both, same } from "../harness/expressions.ts"
@@ -30,7 +30,7 @@ export const FEATURE: Feature = {
     {
       name: "moving",
       cql: `SELECT shop, id, ${SPENT} AS a, lag(note) OVER w AS b FROM orders WINDOW w AS (PARTITION BY shop ORDER BY id)`,
-      sql: `SELECT shop, id, coalesce(${SPENT}, 0) AS a, lag(note) OVER (PARTITION BY shop ORDER BY id) AS b FROM orders`,
+      sql: `SELECT shop, id, ${SPENT} AS a, lag(note) OVER (PARTITION BY shop ORDER BY id) AS b FROM orders`,
     },
     sameView(
       "peaks",
@@ -54,7 +54,7 @@ function readDirectly(random: Random, name: string): View {
   const inner = both`SELECT ${same([...keys, ...ties].join(", "))}, ${calls} FROM ${same(`${from} WHERE ${where.join(" AND ")}`)}`
   const outer = pick(random, ["", "", " WHERE a IS NOT NULL OR id = 1", " WHERE id != 2"])
   const cql = outer === "" ? inner.cql : `SELECT * FROM (${inner.cql})${outer}`
-  return { name, cql, sql: `SELECT *${partition.length === 0 ? ", 'all' AS scope" : ""} FROM (${inner.sql})${outer}` }
+  return { name, cql, sql: `SELECT * FROM (${inner.sql})${outer}` }
 }
 
 /** Several windows with nulls in their terms. The GROUP BY above them hides the keys that they add. */
@@ -102,7 +102,7 @@ function drawCall(random: Random, { partition, order, ties }: Over, spellsTies: 
   const sql = `${filtered} ${window([...withNulls, ...tieTerms])}`
   return {
     cql: `${filtered} ${window([...order.map((key) => key.join(" ")), ...(spellsTies ? tieTerms : [])])}`,
-    sql: call.startsWith("sum") ? `coalesce(${sql}, 0)` : sql,
+    sql,
   }
 }
 

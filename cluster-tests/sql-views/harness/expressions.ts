@@ -121,13 +121,10 @@ const FORMS: Readonly<Record<Kind, readonly Form[]>> = {
 export class Expressions {
   readonly #random: Random
   readonly #columns: readonly Column[]
-  readonly #mayFail: boolean
 
-  /** With `mayFail`, expressions may divide by zero, which gives null in a definition but fails a read. */
-  constructor(random: Random, columns: readonly Column[], mayFail = true) {
+  constructor(random: Random, columns: readonly Column[]) {
     this.#random = random
     this.#columns = columns
-    this.#mayFail = mayFail
   }
 
   /** The kinds that can be drawn from the columns. */
@@ -167,7 +164,8 @@ export class Expressions {
 
   #operand(hole: string, depth: number): Query {
     const random = this.#random
-    if (hole === "divisor") return this.#operand(this.#mayFail && oneIn(random, 2) ? "int" : "2;3;-2", depth)
+    if (hole === "divisor")
+      return oneIn(random, 2) ? both`nullif(${this.#operand("int", depth)}, 0)` : this.#operand("2;3;-2", depth)
     if (hole.includes(";")) return same(pick(random, hole.split(";")))
     const kind = hole.replace("?", "") as Kind
     if (hole === kind || oneIn(random, 3)) return this.draw(kind, depth)

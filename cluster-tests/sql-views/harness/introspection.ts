@@ -25,7 +25,7 @@ export async function checkSystemSchema(session: Session, { views, readers }: Vi
       row["base_table_name"],
       row["base_table_id"],
     ])
-  for (const { name, columns, partitionKey, clustering } of readers) {
+  for (const { name, columns, selected, partitionKey, clustering } of readers) {
     expect(partitionKey, name).not.toEqual([])
     for (const key of [partitionKey, clustering])
       expect(
@@ -34,7 +34,11 @@ export async function checkSystemSchema(session: Session, { views, readers }: Vi
       ).toEqual([...key.keys()])
     const { metadata, rows } = await session.allPages(`SELECT * FROM ${name}`)
     const returned = metadata!.columns.map((column) => `${column.name} ${typeName(column.type)}`)
-    expect(returned.toSorted(), name).toEqual(columns.map((column) => `${column.name} ${column.type}`).toSorted())
+    expect(returned.toSorted(), name).toEqual(selected.map((column) => `${column.name} ${column.type}`).toSorted())
+    expect(
+      columns.filter((column) => column.kind === "regular" && !selected.includes(column)),
+      name,
+    ).toEqual([])
     const json = await session.rows(`SELECT JSON * FROM ${name}`, { pageSize: 3 })
     const fields = json.map((row) => Object.keys(JSON.parse(String(row["[json]"])) as object))
     expect(fields, name).toEqual(rows.map(() => metadata!.columns.map((column) => column.name)))

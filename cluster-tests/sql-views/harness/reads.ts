@@ -30,18 +30,25 @@ export class ViewReader {
   readonly columns: readonly SchemaColumn[]
   readonly partitionKey: readonly SchemaColumn[]
   readonly clustering: readonly SchemaColumn[]
-  /** Set for a view under 'sql'. */
-  sortsNullsHigh = false
   readonly #session: Session
+  /** The columns of `SELECT *`, which omits the key columns that the view added. */
+  readonly selected: readonly SchemaColumn[]
   readonly #hasHiddenKey: boolean
   /** Rows stay here after they have left the view, so that reads also ask for keys that must be absent. */
   readonly #samples = new Map<string, Sample>()
 
-  private constructor(session: Session, name: string, columns: readonly SchemaColumn[], hasHiddenKey: boolean) {
+  private constructor(
+    session: Session,
+    name: string,
+    columns: readonly SchemaColumn[],
+    selected: readonly string[] | undefined,
+    hasHiddenKey: boolean,
+  ) {
     this.#hasHiddenKey = hasHiddenKey
     this.#session = session
     this.name = name
     this.columns = columns.toSorted((a, b) => a.position - b.position)
+    this.selected = this.columns.filter((column) => selected?.includes(column.name) !== false)
     this.partitionKey = this.columns.filter(({ kind }) => kind === "partition_key")
     this.clustering = this.columns.filter(({ kind }) => kind === "clustering")
   }
@@ -51,7 +58,8 @@ export class ViewReader {
       "SELECT column_name AS name, type, kind, position, clustering_order AS direction FROM system_schema.columns " +
         `WHERE keyspace_name = 'ks' AND table_name = '${name}'`,
     )
-    return new ViewReader(session, name, columns as unknown as SchemaColumn[], hasHiddenKey)
+    const selected = session.stored.find((table) => table.name === name)!.view!.listed
+    return new ViewReader(session, name, columns as unknown as SchemaColumn[], selected, hasHiddenKey)
   }
 
   /** Reads the whole view. Each key must be unique, and each partition contiguous and in clustering order. */
@@ -67,9 +75,11 @@ export class ViewReader {
     const what = `${text} ${JSON.stringify(options)}`
     const order = rows.map((row) => keyText(row, this.partitionKey))
     const place = (row: Row): number => order.indexOf(keyText(row, this.partitionKey))
-    const wanted = expected.rows(text + this.#sqlOrderBy(false)).toSorted((a, b) => place(a) - place(b))
+    const wanted = expected
+      .rows(this.#isOrdered ? text + this.#sqlOrderBy(false) : text)
+      .toSorted((a, b) => place(a) - place(b))
     expectRows(what, rows, wanted, this.#isOrdered)
-    if (!this.#hasHiddenKey && new Set(rows.map((row) => keyText(row, this.#key))).size < rows.length)
+    if (!this.#hasHiddenKey && this.#showsKey && new Set(rows.map((row) => keyText(row, this.#key))).size < rows.length)
       throw new Error(`${what} repeats a key`)
     return rows
   }
@@ -77,9 +87,10 @@ export class ViewReader {
   /** Compares a scan that has a limit with `all`, the result of a full scan. */
   async limitedScan(random: Random, all: readonly Row[], options: SendOptions): Promise<void> {
     const limit = 1 + random.below(all.length + 1)
-    const each = this.clustering.length > 0 && oneIn(random, 2) ? 1 + random.below(2) : undefined
+    const each = this.clustering.length > 0 && this.#showsKey && oneIn(random, 2) ? 1 + random.below(2) : undefined
     const text = `SELECT * FROM ${this.name} ${each === undefined ? "" : `PER PARTITION LIMIT ${each} `}LIMIT ${limit}`
-    const partitions = [...Map.groupBy(all, (row) => keyText(row, this.partitionKey)).values()]
+    const partitions =
+      each === undefined ? [all] : [...Map.groupBy(all, (row) => keyText(row, this.partitionKey)).values()]
     const wanted = partitions.flatMap((rows) => rows.slice(0, each)).slice(0, limit)
     expectRows(`${text} ${JSON.stringify(options)}`, await this.#session.rows(text, options), wanted, true)
   }
@@ -117,7 +128,7 @@ export class ViewReader {
       if (sliced === undefined || !oneIn(random, 3)) continue
       conditions.push(`${quoted(sliced)} ${operator}${pick(random, ["", "="])} ${marker(sliced)}`)
     }
-    const some = shuffled(random, this.columns.map(quoted)).slice(0, 2).join(", ")
+    const some = shuffled(random, this.selected.map(quoted)).slice(0, 2).join(", ")
     const isCount = oneIn(random, 8)
     const select = isCount ? count : `SELECT ${pick(random, ["*", "*", some])} FROM ${this.name}`
     const marked = `${select} WHERE ${conditions.join(" AND ")}`
@@ -133,7 +144,7 @@ export class ViewReader {
   /** As in Cassandra, WHERE rejects an empty partition key, so only scans return such a row. */
   #hasReadableKey(row: Row): boolean {
     const isEmpty = this.partitionKey.length === 1 && row[this.partitionKey[0]!.name] === ""
-    return !isEmpty && this.#key.every(({ name }) => row[name] !== null)
+    return !isEmpty && this.#key.every(({ name }) => (row[name] ?? null) !== null)
   }
 
   get #key(): SchemaColumn[] {
@@ -141,7 +152,12 @@ export class ViewReader {
   }
 
   get #isOrdered(): boolean {
-    return this.#key.every(({ type }) => ORDERED.test(type))
+    return this.#showsKey && this.#key.every(({ type }) => ORDERED.test(type))
+  }
+
+  /** Whether a scan returns every key column, apart from the constant of a view with one partition. */
+  get #showsKey(): boolean {
+    return this.#key.every((column) => this.selected.includes(column) || column.name === "scope")
   }
 
   #orderBy(isReversed: boolean): string {
@@ -153,10 +169,9 @@ export class ViewReader {
 
   /** Rows with the same visible key must be in the order in which the view's SQLite query returns them. */
   #sqlOrderBy(isReversed: boolean): string {
-    const written = this.#orderBy(isReversed)
-    const visible = this.sortsNullsHigh
-      ? written.replaceAll(" ASC", " ASC NULLS LAST").replaceAll(" DESC", " DESC NULLS FIRST")
-      : written
+    const visible = this.#orderBy(isReversed)
+      .replaceAll(" ASC", " ASC NULLS LAST")
+      .replaceAll(" DESC", " DESC NULLS FIRST")
     return this.#hasHiddenKey && visible !== "" ? `${visible}, rowid ${isReversed ? "DESC" : "ASC"}` : visible
   }
 }

@@ -36,7 +36,6 @@ export class ViewSet {
     for (const view of views) {
       await this.#session.send(createStatement(view))
       this.readers.push(await ViewReader.open(this.#session, view.name, view.hasHiddenKey))
-      this.readers.at(-1)!.sortsNullsHigh = true
       this.views.push(view)
     }
   }
@@ -120,7 +119,7 @@ export class ViewSet {
     if (reads === 0) return
     await reader.limitedScan(random, await reader.scan(expected, this.#drawOptions()), this.#drawOptions())
     for (let left = reads; left > 0; left--) {
-      const own = oneIn(random, 3) ? this.#feature.drawRead?.(random, reader.name, reader.columns) : undefined
+      const own = oneIn(random, 3) ? this.#feature.drawRead?.(random, reader.name, reader.selected) : undefined
       await reader.compare(own ?? reader.drawRead(random), expected, this.#drawOptions())
     }
   }

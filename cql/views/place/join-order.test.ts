@@ -13,7 +13,7 @@ function withView(query: string): SchemaSandbox {
   sandbox.run("CREATE TABLE l (line int PRIMARY KEY, item int, units int)")
   sandbox.run("CREATE TABLE i (id int PRIMARY KEY, maker int, price int, tags set<int>)")
   sandbox.run("CREATE TABLE m (id int PRIMARY KEY, land text)")
-  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`)
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query}`)
   return sandbox
 }
 

@@ -9,7 +9,7 @@ beforeEach(() => {
   sandbox.run("CREATE TABLE t (z int, k int PRIMARY KEY, a int)")
 })
 
-const create = (query: string) => sandbox.run(`CREATE MATERIALIZED VIEW v AS\n${query} WITH semantics = 'sql'`)
+const create = (query: string) => sandbox.run(`CREATE MATERIALIZED VIEW v AS\n${query}`)
 const listed = () => sandbox.table("v").view!.listed
 
 test("a view's own * keeps the order of CQL", () => {
@@ -79,7 +79,7 @@ test.each([
 
 test("an UNNEST whose argument needs a stage keeps the clustering that 0.4.0 describes", () => {
   sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT k, x FROM t, unnest(ARRAY[a, z]) x
-    WITH CLUSTERING ORDER BY (k ASC, "x$id" ASC) AND semantics = 'sql'`)
+    WITH CLUSTERING ORDER BY (k ASC, "x$id" ASC)`)
   expect(listed()).toEqual(["k", "x"])
 })
 
