@@ -68,7 +68,7 @@ ours("describes and reads views of every kind", async () => {
   for (const read of reads)
     await expect.poll(async () => (await client.execute(read)).rowLength, { timeout: 30_000 }).toBe(1)
   const { stdout } = await shell(`DESCRIBE kinds;\nCONSISTENCY ALL\n${reads.join("")}DROP KEYSPACE kinds;\n`)
-  expect(stdout).toContain("FROM kinds.customers AS c JOIN kinds.orders AS o ON c.id = o.customer")
+  expect(stdout).toContain("FROM customers c JOIN orders o ON c.id = customer")
   for (const row of Object.values(ROW_OF_VIEW))
     expect(stdout.replaceAll(" ", "")).toContain(`\n${Object.values(row).join("|")}\n`)
 })

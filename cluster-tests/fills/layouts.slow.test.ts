@@ -146,8 +146,8 @@ test.each([
   "date_trunc('day', ts - 6h) + 6h",
 ])("%s follows its table beside absurd times, and answers like a view with entries", async (bucket) => {
   const session = await FillSession.open({ nodes: 1 })
-  const definition = `${by(`${bucket} AS b`)}`
-  const filling = `CREATE MATERIALIZED VIEW k.v AS ${definition} AND fills = {'table': 'history', 'until': '3d'}`
+  const definition = by(`${bucket} AS b`)
+  const filling = `CREATE MATERIALIZED VIEW k.v AS ${definition} WITH fills = {'table': 'history', 'until': '3d'}`
   await session.run(
     "CREATE TABLE k.r (d int, ts timestamp, v int, PRIMARY KEY (d, ts)) WITH default_time_to_live = 2592000",
   )

@@ -101,12 +101,12 @@ test("a name does not pass to another table when its source loses the column", a
 test("a replacement cannot make an atomic view asynchronous", async () => {
   const view = define("v", "a, count(*) AS n FROM x GROUP BY a")
   const table = "CREATE TABLE k.x (p int PRIMARY KEY, a int) WITH transactional_mode = 'full'"
-  const session = await start(1, table, `${view} AND synchronous_updates = true`)
+  const session = await start(1, table, `${view} WITH synchronous_updates = true`)
   await expect(session.run(view)).rejects.toThrow("k.v must stay synchronous")
 })
 
 test("a serial read of a view on a pending version waits for the switch", async () => {
-  const atomic = (name: string, query: string): string => `${define(name, query)} AND synchronous_updates = true`
+  const atomic = (name: string, query: string): string => `${define(name, query)} WITH synchronous_updates = true`
   const session = await start(
     2,
     "ALTER TABLE k.t WITH transactional_mode = 'full' AND serial_scans = true",
@@ -172,7 +172,7 @@ test("access ends at once, and both versions follow an added column", async () =
   const all = "CREATE MATERIALIZED VIEW k.u AS SELECT * FROM t PRIMARY KEY (p) WITH refresh = 'immediate'"
   const session = await start(
     2,
-    `${SUMS} AND security = 'definer'`,
+    `${SUMS} WITH security = 'definer'`,
     define("w", "max(s) AS m FROM v"),
     all,
     "CREATE INDEX ON k.u (a)",

@@ -236,7 +236,7 @@ export function randomRead(random: Random, { partitionKey, clustering, columns }
   const kind = random.below(10)
   if (kind === 0) return `SELECT DISTINCT ${partitionKey.join(", ")} FROM $`
   if (kind === 1)
-    return `SELECT count(*), sum(${columns.at(-1)}) FROM $ GROUP BY ${[...partitionKey, ...clustering.slice(0, random.below(2))].join(", ")}`
+    return `SELECT count(*), count(${columns.at(-1)}) AS n, sum(${columns.at(-1)}) AS total FROM $ GROUP BY ${[...partitionKey, ...clustering.slice(0, random.below(2))].join(", ")}`
   const valueOf = (name: string): number => row[name] ?? 0
   const near = (name: string): string =>
     random.below(2) === 0 ? `${name} = ${valueOf(name)}` : `${name} IN (${valueOf(name)}, 0, 2)`

@@ -157,7 +157,7 @@ test("EXPLAIN, CREATE and view_status recommend totals only for large groups", a
   await sales.write(0, 300, "USING TTL 1000")
   expect(await explained(BY_STATUS)).not.toContain("totals")
   await session.run("ALTER TABLE k.sales WITH default_time_to_live = 1000")
-  const { warnings } = await session.run(`${create(BY_STATUS)} AND aggregation = 'totals'`)
+  const { warnings } = await session.run(`${create(BY_STATUS)} WITH aggregation = 'totals'`)
   expect(warnings.join()).toContain("need frequent recounts")
 })
 
