@@ -33,7 +33,7 @@ test.each([
   [`SELECT c.id, c.name, count(o.id), sum(total) ${LEFT} GROUP BY c.name, c.id`, "id"],
   [`SELECT tags, home.city, rate + sum(total) AS due ${JOIN} GROUP BY customer HAVING due * 2 > rate`, "customer"],
   [`SELECT total % 2 AS c, max(o.id) AS "o.id" ${JOIN} GROUP BY 1, c.id HAVING c IN (0, 1) AND "o.id" > 1`, "c id"],
-  [`${COUNTED}, price, o.customer WITH CLUSTERING ORDER BY (price DESC)`, "id price"],
+  [`${COUNTED}, price WITH CLUSTERING ORDER BY (price DESC)`, "id price"],
   [`${COUNTED}, price, CAST(price AS text)`, "id price cast_price_as_text"],
   [`${COUNTED}, name PRIMARY KEY (c.id, name)`, "id name"],
   [`SELECT name, count(*) ${LOOKUP} GROUP BY customer, c.id`, "customer id"],

@@ -45,7 +45,8 @@ function draw(random: Random, name: string): View[] {
     const sql = `FROM ${from.sql} WHERE ${where.sql}`
     parents.push({
       name: parent,
-      cql: `SELECT ${selected} FROM ${from.cql} WHERE ${where.cql}`,
+      // A derived key would show the element's id, which the key of a view on it would have to name.
+      cql: `SELECT ${selected} FROM ${from.cql} WHERE ${where.cql} ${from.path.length === 0 ? "PRIMARY KEY (author, id)" : ""}`,
       sql: `SELECT ${selected} ${sql} ORDER BY place`,
       hasHiddenKey: from.path.length === 0,
     })

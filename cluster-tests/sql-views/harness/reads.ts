@@ -1,4 +1,8 @@
 // Compares reads of one view with SQLite. The view's key comes from system_schema, as it does for a driver.
+import { isAddedKey } from "../../../data/schema/logical-columns.ts"
+import { resolveTable } from "../../../data/schema/resolve-schema.ts"
+import type { ColumnDescriptor, TableDescriptor } from "../../../data/schema/schema.ts"
+import { shownTable } from "../../../data/schema/shown-table.ts"
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
 import type { Column, Read } from "./feature.ts"
@@ -34,23 +38,31 @@ export class ViewReader {
   /** The columns of `SELECT *`, which omits the key columns that the view added. */
   readonly selected: readonly SchemaColumn[]
   readonly #hasHiddenKey: boolean
+  /** Whether a scan returns every key column, apart from the constant of a view with one partition. */
+  readonly #showsKey: boolean
   /** Rows stay here after they have left the view, so that reads also ask for keys that must be absent. */
   readonly #samples = new Map<string, Sample>()
 
   private constructor(
     session: Session,
-    name: string,
+    stored: TableDescriptor,
     columns: readonly SchemaColumn[],
-    selected: readonly string[] | undefined,
     hasHiddenKey: boolean,
   ) {
+    const { listed, wrappedColumns = [] } = stored.view!
     this.#hasHiddenKey = hasHiddenKey
     this.#session = session
-    this.name = name
+    this.name = stored.name
     this.columns = columns.toSorted((a, b) => a.position - b.position)
-    this.selected = this.columns.filter((column) => selected?.includes(column.name) !== false)
+    this.selected = this.columns.filter((column) => listed?.includes(column.name) !== false)
     this.partitionKey = this.columns.filter(({ kind }) => kind === "partition_key")
     this.clustering = this.columns.filter(({ kind }) => kind === "clustering")
+    // system_schema omits the wrapper of a term that the view does not select.
+    const isOmitted = (column: ColumnDescriptor): boolean =>
+      column.kind === "clustering" && isAddedKey(column) && !wrappedColumns.some(({ key }) => key === column.name)
+    this.#showsKey =
+      !shownTable(resolveTable(stored)).clustering.some(isOmitted) &&
+      this.#key.every((column) => this.selected.includes(column) || column.name === "scope")
   }
 
   static async open(session: Session, name: string, hasHiddenKey = false): Promise<ViewReader> {
@@ -58,8 +70,8 @@ export class ViewReader {
       "SELECT column_name AS name, type, kind, position, clustering_order AS direction FROM system_schema.columns " +
         `WHERE keyspace_name = 'ks' AND table_name = '${name}'`,
     )
-    const selected = session.stored.find((table) => table.name === name)!.view!.listed
-    return new ViewReader(session, name, columns as unknown as SchemaColumn[], selected, hasHiddenKey)
+    const stored = session.stored.find((table) => table.name === name)!
+    return new ViewReader(session, stored, columns as unknown as SchemaColumn[], hasHiddenKey)
   }
 
   /** Reads the whole view. Each key must be unique, and each partition contiguous and in clustering order. */
@@ -153,11 +165,6 @@ export class ViewReader {
 
   get #isOrdered(): boolean {
     return this.#showsKey && this.#key.every(({ type }) => ORDERED.test(type))
-  }
-
-  /** Whether a scan returns every key column, apart from the constant of a view with one partition. */
-  get #showsKey(): boolean {
-    return this.#key.every((column) => this.selected.includes(column) || column.name === "scope")
   }
 
   #orderBy(isReversed: boolean): string {
