@@ -68,7 +68,7 @@ test.each([BY_STATUS, TOP])("ALTER changes only the form of %s, and reads go on"
       unreachable_nodes: 0,
     })
     expect((await described()).includes("aggregation = 'totals'")).toBe(form === "totals")
-    expect((await described()).replace(/aggregation = 'totals'\s+AND /, "")).toBe(text)
+    expect((await described()).replace(/\s+AND aggregation = 'totals'/, "")).toBe(text)
     expect(await session.one("REFRESH MATERIALIZED VIEW k.v")).toMatchObject({ state: "done" })
     expect(await session.rows("SELECT * FROM k.v")).toEqual(rows)
   }

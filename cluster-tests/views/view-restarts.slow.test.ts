@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { stateFile } from "../../node/support/state-file.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { ViewSession } from "../simulated/view-session.ts"
+import type { ViewSession } from "../simulated/view-session.ts"
 import { seedBlock } from "../tiers/sample.ts"
 import { SETTLE_MS, type Work, countWork, expectTotals, startTotals, stopCleanly, writeRows } from "./counted-views.ts"
 
