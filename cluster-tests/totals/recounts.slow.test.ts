@@ -38,7 +38,7 @@ test.each(["REPAIR", "REFRESH"])("a dry run reports wrong totals, and %s correct
   expect(dryRun).toMatchObject(found)
   const { lines } = await cluster.wait(cluster.node(1).parts.viewJobs.findings(String(dryRun["job_id"]), {}))
   expect(lines.map((line) => JSON.parse(line) as unknown)).toContainEqual(
-    expect.objectContaining({ mismatch: "ghost", key: { status$key: [false, 120] } }),
+    expect.objectContaining({ mismatch: "ghost", key: { status: 120 } }),
   )
   expect(await session.one(`${action} MATERIALIZED VIEW k.v`)).toMatchObject(found)
   expect(await session.status()).toMatchObject({ mismatches_missing: 1, mismatches_ghost: 1, mismatches_stale: 1 })

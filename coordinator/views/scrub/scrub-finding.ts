@@ -10,11 +10,9 @@
 // without a matching base row) it shows when the base row left the key.
 import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/rows/row.ts"
-import { unwrappedName, unwrappedType } from "../../../data/schema/logical-columns.ts"
-import type { ColumnSchema, TableSchema } from "../../../data/schema/schema.ts"
-import { unwrappedValue } from "../../../data/entries/wrapped-values.ts"
+import type { TableSchema } from "../../../data/schema/schema.ts"
 import { toBigInt } from "../../../data/support/timestamp.ts"
-import { labelledKeyColumns } from "../../../data/entries/view-elements.ts"
+import { keyText } from "../entries/key-text.ts"
 import { isWitnessed } from "../../../data/entries/view-entry.ts"
 import { viewShape } from "../../../data/entries/view-shape.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -32,18 +30,6 @@ export function findingText(
   const writetimes = `"writetimes": {"view": ${writetimeOf(entry)}, "base": ${writetimeOf(wanted)}}`
   const rows = `"view": ${rowText(view, entry)}, "base": ${rowText(view, wanted)}`
   return `{"mismatch": "${mismatch}", "replica": ${JSON.stringify(replica)}, "key": ${key}, ${rows}, ${writetimes}}`
-}
-
-/** Returns the first values of a view's key as a JSON object. A column that can be null is shown without its wrapper. */
-export function keyText(view: TableSchema, values: readonly (Buffer | null)[]): string {
-  const columns = labelledKeyColumns(view)
-  const fields = values.map((value, index) => {
-    const { name, type } = columns[index] as ColumnSchema
-    const inner = unwrappedType(type)
-    if (inner === null) return `${jsonName(name)}: ${jsonText(type, value)}`
-    return `${jsonName(unwrappedName(name))}: ${jsonText(inner, value && unwrappedValue(value))}`
-  })
-  return `{${fields.join(", ")}}`
 }
 
 /** Extracts the kind of mismatch from a finding. It relies on "mismatch" being the first property. */

@@ -2,7 +2,7 @@
 import type { TableSchema } from "../../../data/schema/schema.ts"
 import { formatToken } from "../../../data/ring/token.ts"
 import type { TokenRange } from "../../../data/ring/topology.ts"
-import { keyText } from "../scrub/scrub-finding.ts"
+import { keyText } from "../entries/key-text.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import { type GroupName, type GroupTotals, groupValues } from "./group-totals.ts"
 import { NODE_INTS, branchesOf, bytesOfInts, leavesPerBranch } from "./hash-tree.ts"
