@@ -15,29 +15,18 @@ import type {
   TableDescriptor,
   TableSchema,
 } from "../../data/schema/schema.ts"
-import { ownerOf } from "../../data/schema/logical-schema.ts"
-import { sourceIdsOf } from "../../data/views/stages.ts"
 import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { findKeyspace, findTable, withKeyspace, withTables } from "../catalog/edit.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import { type DdlContext, resolvedFor } from "../schema/ddl-context.ts"
 import { viewAggregates } from "../select/run/view-aggregates.ts"
 import { withFields } from "../views/draft.ts"
-import {
-  listedNames,
-  lookupOf,
-  storedParts,
-  tableWithId,
-  versionOf,
-  withDependents,
-} from "../views/stored/dependencies.ts"
+import { listedNames, storedParts, tableWithId, versionOf, withDependents } from "../views/stored/dependencies.ts"
 import { listedColumnsText, listedNamesOf } from "../views/stored/listed-columns.ts"
 import { hasRefreshedRows, outdatedViews, planStateOf } from "../views/stored/outdated-views.ts"
-import { resultTable } from "../views/stored/result-table.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import {
   type Version,
-  innerReadersOf,
   refreshGroup,
   successorOf,
   withRefresh,
@@ -46,6 +35,7 @@ import {
   withoutSharedResult,
 } from "../views/stored/versions.ts"
 import { typesOf } from "./changed-types.ts"
+import { keepsLayout, readTables, withFailures } from "./read-tables.ts"
 import { unlessInvalid, withRecreated } from "./recreate-view.ts"
 import { withSuccessors } from "./replace-view.ts"
 import { checkResult } from "./result-checks.ts"
@@ -141,7 +131,7 @@ function withSamePlan(
   const version = withoutSharedResult(versionOf(switched, root))
   // The new plan may need the result of a source that the stored plan does without.
   if (next.nextTableId - schema.nextTableId > version.length && hasNewSources(keyspace, next, view)) return null
-  if (!keepsReadTables(keyspace, view, switched, [view])) return null
+  if (!readTables(keyspace, [view], switched).every(keepsLayout)) return null
   const tables = withSameRows(keyspace, withoutSharedResult(versionOf(keyspace, view)), version)
   return tables && withKeyspace(schema, withTables(keyspace, [...tables]))
 }
@@ -157,14 +147,18 @@ function withNewPlan(
   const group = withDependents(keyspace, view)
   const members = group.filter((each) => refreshGroup(keyspace, view)?.includes(each) === true)
   const asRefresh = unlessInvalid(() => successors(schema, members, context, { kind: "refresh", cause }))
-  if (asRefresh !== null && members.every((each) => keepsReadTables(keyspace, each, asRefresh.switched, members)))
-    return withDependentsOutdated(asRefresh.next, view, context)
+  const read = asRefresh && readTables(keyspace, members, asRefresh.switched)
+  if (asRefresh !== null && read?.every(keepsLayout)) return withDependentsOutdated(asRefresh.next, view, context)
   const refreshed = group.filter((each) => each !== view && hasRefreshedRows(each))
-  if (refreshed.length > 0)
+  if (refreshed.length === 0) return successors(schema, group, context, { kind: "replace", cause }).next
+  const widened = read?.map(withFailures)
+  if (asRefresh === null || !widened?.every(keepsLayout))
     throw new InvalidRequestError(
       `its rebuild would also refresh ${listedNames(refreshed)}, which has not been asked for`,
     )
-  return successors(schema, group, context, { kind: "replace", cause }).next
+  const results = widened.flatMap(({ stored, isShared }) => (isShared ? stored : []))
+  const next = withKeyspace(asRefresh.next, withTables(keyspaceOf(asRefresh.next, view), results))
+  return withDependentsOutdated(next, view, context)
 }
 
 /**
@@ -246,27 +240,6 @@ function checkSameFunctions(
   )
   if (lost !== undefined)
     throw new InvalidRequestError(`it would call the native function ${lost.name} instead of the user-defined one`)
-}
-
-/** Whether the tables of `view` that views other than `members` read suit its new version in `switched`. */
-function keepsReadTables(
-  keyspace: KeyspaceDescriptor,
-  view: TableDescriptor,
-  switched: KeyspaceDescriptor,
-  members: Version,
-): boolean {
-  const layoutOf = ({ columns, stage, bareKey }: TableDescriptor): string =>
-    canonicalJson([columns, stage?.nullable ?? [], bareKey ?? null])
-  const others = innerReadersOf(keyspace, view).filter((each) => !members.includes(ownerOf(each, lookupOf(keyspace))))
-  const read = new Set(others.flatMap(sourceIdsOf))
-  const root = findTable(switched, view.name) as TableDescriptor
-  return versionOf(keyspace, view).every((table) => {
-    const isShared = table.stage?.source === view.id && table.stage.isForIndexes !== true
-    if (!isShared && (table.stage === undefined || !read.has(table.id))) return true
-    const [next, ...twins] = switched.tables.filter(({ name }) => name === table.name)
-    if (next === undefined || twins.length > 0) return false
-    return layoutOf(table) === layoutOf(isShared ? resultTable(switched, root, table.id, table.uuid) : next)
-  })
 }
 
 function hasNewSources(before: KeyspaceDescriptor, next: SchemaDescriptor, view: TableDescriptor): boolean {

@@ -10,6 +10,7 @@ import { parseExpression } from "../../terms/expression-tree.ts"
 import { ExpressionTypes } from "./expression-types.ts"
 import { nodeText } from "./print-query.ts"
 import { SqlSelect } from "./sql-select.ts"
+import { StoredColumns } from "./stored-columns.ts"
 
 const TYPES = {
   i: "int",
@@ -54,8 +55,7 @@ function translated(text: string): string {
   const scope = [table.columns.map(({ name, type }) => ({ name, type, isNullable: true, isUnlisted: false }))]
   const definition = {
     types: new ExpressionTypes(table.descriptor),
-    stored: new Map(),
-    keyNames: [],
+    stored: new StoredColumns(sandbox.descriptor.keyspaces[0]!, table.descriptor),
     leavesOutNulls: true,
     subquery: () => expect.unreachable(),
   }

@@ -1,7 +1,5 @@
 // Translates a query from the inside out. Every expression keeps its type, so the columns of each subquery keep theirs.
-import { resolveTable } from "../../../data/schema/resolve-schema.ts"
 import type { KeyspaceDescriptor, TableDescriptor, ViewSemantics } from "../../../data/schema/schema.ts"
-import { shownTable } from "../../../data/schema/shown-table.ts"
 import type { CqlType } from "../../../data/types/cql-type.ts"
 import { nativeType, typeName } from "../../../data/types/type-name.ts"
 import { findTable } from "../../catalog/edit.ts"
@@ -14,26 +12,21 @@ import { selectorsOf, starsOf } from "../../language/query-tree.ts"
 import { constantType } from "../../terms/operators.ts"
 import { typeBeside } from "../../expressions/sql-types.ts"
 import { withoutTables } from "../query/query.ts"
-import { versionOf } from "../stored/dependencies.ts"
-import { listedNamesOf } from "../stored/listed-columns.ts"
 import { ExpressionTypes, type Facts, UNKNOWN } from "./expression-types.ts"
 import type { Column, Scope } from "./names.ts"
 import { castTo } from "./sql-expressions.ts"
 import { type Definition, SqlSelect, type Translated, type Use } from "./sql-select.ts"
+import { StoredColumns, columnsOfTable } from "./stored-columns.ts"
 
 export class SqlQuery implements Definition {
   readonly types: ExpressionTypes
-  readonly stored: ReadonlyMap<string, Facts>
-  readonly keyNames: readonly string[]
+  readonly stored: StoredColumns
   readonly leavesOutNulls: boolean
   readonly #keyspace: KeyspaceDescriptor
 
   constructor(view: TableDescriptor, keyspace: KeyspaceDescriptor, dropsNulls: boolean) {
     this.types = new ExpressionTypes(view)
-    this.stored = new Map([...versionOf(keyspace, view), view].flatMap(columnsOfTable).map((each) => [each.name, each]))
-    this.keyNames = versionOf(keyspace, view)
-      .flatMap((each) => (each.view === null || each.view.partOf !== undefined ? [] : columnsOfTable(each)))
-      .flatMap(({ name, isNullable }) => (isNullable ? [] : name))
+    this.stored = new StoredColumns(keyspace, view)
     this.leavesOutNulls = dropsNulls
     this.#keyspace = keyspace
   }
@@ -158,7 +151,9 @@ export class SqlQuery implements Definition {
         : [item.name === "generate_series" ? this.types.factsOf(args[0] as Selectable).type : null]
     const columns = [
       ...values.map((type) => ({ name: item.alias ?? item.name, type })),
-      ...(item.hasOrdinality ? [{ name: "ordinality", type: nativeType("bigint") }] : []),
+      ...(item.hasOrdinality
+        ? [{ name: "ordinality", type: nativeType(item.name === "unnest" && args.length === 1 ? "int" : "bigint") }]
+        : []),
     ]
     return { query: { ...item, arguments: args }, columns: columns.map((each) => ({ ...each, isNullable: false })) }
   }
@@ -182,22 +177,4 @@ function unifiedType(
     (type, node) => type && common(type, typeBeside(node, type, { semantics })),
     known.reduce(common, known[0] ?? null),
   )
-}
-
-function columnsOfTable(table: TableDescriptor): Column[] {
-  const [listed, { columns, view }] = [listedNamesOf(table), shownTable(resolveTable(table))]
-  const joins = [undefined, view?.join, ...(view?.join?.further ?? [])]
-  const origins = view?.join?.origins.filter(
-    ({ side }) => joins[side === "left" ? 0 : side === "right" ? 1 : side]?.isOuter,
-  )
-  const outer = origins?.map(({ shown }) => view?.join?.columns[shown]?.name) ?? []
-  const placeOf = ({ name }: Column): number => (listed.includes(name) ? listed.indexOf(name) : listed.length)
-  return columns
-    .map(({ name, type, position }) => ({
-      name,
-      type,
-      isNullable: position < 0 || outer.includes(name),
-      isUnlisted: !listed.includes(name),
-    }))
-    .toSorted((a, b) => placeOf(a) - placeOf(b))
 }

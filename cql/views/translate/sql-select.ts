@@ -18,6 +18,7 @@ import { type Column, type Scope, columnOf, isQualified } from "./names.ts"
 import { joinedTerms, rankedTerms } from "./null-keys.ts"
 import { nodeText } from "./print-query.ts"
 import { inSql, needsNoZero } from "./sql-expressions.ts"
+import type { KeyClause, StoredColumns } from "./stored-columns.ts"
 
 export interface Translated<Query = ViewQuery> {
   readonly query: Query
@@ -27,10 +28,7 @@ export interface Translated<Query = ViewQuery> {
 /** What all SELECTs of one view share. */
 export interface Definition {
   readonly types: ExpressionTypes
-  /** The columns of the stored view and its stages. They include the key columns that the compiler has added. */
-  readonly stored: ReadonlyMap<string, Facts>
-  /** The names of those that are in a key. */
-  readonly keyNames: readonly string[]
+  readonly stored: StoredColumns
   readonly leavesOutNulls: boolean
   subquery(query: ViewQuery, outer: Scope): Translated
 }
@@ -44,6 +42,8 @@ export interface Use {
   /** Set for the branches of a union after the first, whose names do not matter. */
   readonly isUnnamed?: boolean
   readonly isBranch?: boolean
+  /** The view's names for the first columns. */
+  readonly columnNames?: readonly string[]
   readonly isOutermost?: boolean
 }
 
@@ -138,7 +138,7 @@ export class SqlSelect {
     const name = node.kind === "column" ? node.name : node.field
     const column = columnOf(node, this.#scope)
     const aliased = column?.isUnlisted === false || node.kind !== "column" ? undefined : this.#aliased(name)
-    if (aliased === undefined) return column ?? this.#definition.stored.get(name) ?? UNKNOWN
+    if (aliased === undefined) return column ?? this.#definition.stored.named(name) ?? UNKNOWN
     return this.#within(name, () => this.#definition.types.factsOf(this.expression(aliased)))
   }
 
@@ -176,17 +176,16 @@ export class SqlSelect {
     const query = this.#query
     if (isBranch === true || query.isDistinct === true || !this.#definition.leavesOutNulls) return []
     const selected = new Set(selectorsOf(query).map(({ selectable }) => this.#identityOf(selectable)))
-    const taken = new Set(this.#names.values())
+    const taken = new Set<string>()
     const ranked = rankedTerms(query, conditions, (node) => (node.kind === "column" ? this.#term(node) : node))
     return (ranked.length > 0 ? ranked : query.groupBy.map((term) => this.#term(term))).flatMap((term) => {
       const selectable = withoutParentheses(term)
       const [isColumn, column] = [this.#ownName(selectable) !== null, columnOf(selectable, this.#scope)]
       if (selectable.kind === "constant" || selected.has(this.#identityOf(selectable))) return []
       if (isColumn && (isOutermost !== true || column === undefined || starsOf(query).length > 0)) return []
-      const names = column
-        ? [`${column.table}_${column.name}`, column.name]
-        : [selectable, this.#unqualified(selectable)].map(defaultName)
-      const alias = names.find((name) => !taken.has(name) && this.#definition.keyNames.includes(name))
+      const alias = this.#namesOf(selectable, []).find(
+        (name) => !taken.has(name) && this.#definition.stored.isKey(name),
+      )
       if (alias === undefined) return []
       taken.add(alias)
       selected.add(this.#identityOf(selectable))
@@ -216,15 +215,25 @@ export class SqlSelect {
   }
 
   /** Returns IS NOT NULL for each term of a key that can be null, and counts it among the conditions. */
-  #nullTests({ conditions = [], key = [] }: Use): Selectable[] {
+  #nullTests({ conditions = [], key = [], columnNames = [] }: Use): Selectable[] {
     const query = this.#query
     const selected = selectorsOf(query).map(({ selectable }) => selectable)
     const groups = query.groupBy.map((term) => (hasAggregate(this.#term(term)) ? term : this.#term(term)))
     const keyed = key.flatMap((each) => (typeof each === "number" ? (selected[each] ?? []) : this.#term(each)))
     const joined = joinedTerms(query, this.#scope)
     const ranked = rankedTerms(query, conditions, (node) => this.#term(node))
-    const others = [...groups, ...(query.isDistinct === true ? selected : []), ...ranked, ...keyed]
-    const terms = [...joined, ...others.filter((term) => joinsOf(query).length === 0 || this.#wasKeyOfJoin(term))]
+    const dropped = (clause: KeyClause, terms: readonly Selectable[]): Selectable[] =>
+      terms.filter(
+        (term) =>
+          joinsOf(query).length === 0 ||
+          !this.#definition.stored.keptNullsOfJoin(clause, this.#namesOf(term, columnNames)),
+      )
+    const terms = [
+      ...joined,
+      ...dropped("groups", query.isDistinct === true ? selected : groups),
+      ...dropped("ranking", ranked),
+      ...dropped("primaryKey", keyed),
+    ]
     return terms.flatMap((written) => {
       const term = this.expression(this.#withAliases(withoutParentheses(written), "all"))
       const isAdded = term.kind === "column" && columnOf(term, this.#scope) === undefined
@@ -235,12 +244,18 @@ export class SqlSelect {
     })
   }
 
-  /** A join kept the nulls of a term that its key determines, and of the key columns of a LEFT JOIN's table. */
-  #wasKeyOfJoin(term: Selectable): boolean {
+  /** Returns the names that the stored view may have for a term. */
+  #namesOf(term: Selectable, columnNames: readonly string[]): string[] {
     const isSame = ({ selectable }: Selector): boolean => this.#identityOf(selectable) === this.#identityOf(term)
-    const aliases = [...this.#names].flatMap(([selector, name]) => (isSame(selector) ? name : []))
-    const names = [...aliases, defaultName(term), defaultName(this.#unqualified(term))]
-    return this.#definition.keyNames.some((key) => names.some((name) => key === name || key.endsWith(`_${name}`)))
+    const aliases = [...this.#names].flatMap(([selector, name], at) =>
+      isSame(selector) ? (columnNames[at] ?? name) : [],
+    )
+    if (aliases.length > 0) return aliases
+    const column = columnOf(withoutParentheses(term), this.#scope)
+    const names = column
+      ? [`${column.table}_${column.name}`, column.name]
+      : [term, this.#unqualified(term)].map(defaultName)
+    return names.filter((name) => ![...this.#names.values()].includes(name))
   }
 
   /** Returns the expression that a position or an alias stands for in GROUP BY, ORDER BY or the key. */
@@ -326,7 +341,7 @@ export class SqlSelect {
     const names = [expressionCql(plain), text].map(
       (each) => selectorName({ selectable: plain, alias, text: each }) || "column",
     )
-    return names.find((name) => this.#definition.stored.has(name)) ?? (names[0] as string)
+    return names.find((name) => this.#definition.stored.named(name) !== undefined) ?? (names[0] as string)
   }
 }
 

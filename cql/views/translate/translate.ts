@@ -32,7 +32,7 @@ export function translation(text: string, view: TableDescriptor, keyspace: Keysp
   const statement = parseStored(`CREATE MATERIALIZED VIEW v AS ${text}`) as CreateViewStatement
   const { columnNames = [], queryText: usersText, maintenance, fills } = view.view ?? {}
   const written = statement.query
-  const use = { key: keyOf(statement, columnNames), isOutermost: true }
+  const use = { key: keyOf(statement, columnNames), columnNames, isOutermost: true }
   const { query, columns } = new SqlQuery(view, keyspace, leavesOutNulls(written)).query(written, [], use)
   const names = columns.filter(({ isUnlisted }) => isUnlisted !== true).map(({ name }, at) => columnNames[at] ?? name)
   const listed = listedNamesOf(view)
