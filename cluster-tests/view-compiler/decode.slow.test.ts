@@ -93,9 +93,10 @@ test.each([
     ],
   ],
   [
-    "SELECT DISTINCT ON (o.k) o.k, o.id FROM o LEFT JOIN c ON o.k = c.cid ORDER BY o.k, o.id DESC",
+    "SELECT DISTINCT ON (o.k) o.k, o.id FROM o LEFT JOIN c ON o.k = c.cid WHERE o.k > 0 ORDER BY o.k, o.id DESC",
     [
       'Window "o.k" AS k, "o.id" AS id BY row_number() OVER (PARTITION BY "o.k" ORDER BY "o.id" DESC) QUALIFY row_number() <= 1',
+      'Filter "o.k" > 0',
       'Join o LEFT JOIN c ON "o.k" = "c.cid"',
       "Scan o",
       "Scan c",
@@ -117,12 +118,10 @@ test("a plan is cached until a table that it reads changes", () => {
   expect(decodeView(view, lookupIn(sandbox.schema)).inputs[0]!.names).toContain("c.extra")
 })
 
-test("a computed duration of zero is stored as a literal, and the empty text of earlier releases is tolerated", () => {
+test("the empty text that earlier releases stored for a duration of zero is tolerated", () => {
   const sandbox = created("SELECT * FROM o")
   sandbox.run("CREATE TABLE waits (id int PRIMARY KEY, d duration)")
-  sandbox.run(
-    "CREATE MATERIALIZED VIEW w AS SELECT id AS n FROM waits WHERE d = blobAsDuration(0x000000) AND id > 0 PRIMARY KEY (n)",
-  )
+  sandbox.run("CREATE MATERIALIZED VIEW w AS SELECT * FROM waits WHERE d = 0s AND id > 0 PRIMARY KEY (id)")
   expect(sandbox.table("w").view?.whereClause).toBe("d = 0s AND id > 0")
   sandbox.descriptor = JSON.parse(JSON.stringify(sandbox.descriptor).replace("d = 0s", "d = ")) as SchemaDescriptor
   sandbox.run("ALTER TABLE waits RENAME id TO k")

@@ -114,7 +114,9 @@ function withUnnest(scan: Scan, { written, unnest }: ViewDescriptor): Operator {
   const added = names.map(
     (name) => stored.find((each) => each.name === name) ?? { ...path, id: WINDOW_END, name, type },
   )
-  const columns = [...scan.table.columns, ...added]
+  // Under a derived key, the id of a list element has a name that the clause lacks.
+  const id = path.name === `${names[0]}$id` ? [path] : []
+  const columns = [...scan.table.columns, ...added, ...id]
   const columnByName = new Map(columns.map((column) => [column.name, column]))
   const clustering = [...scan.table.clustering, path]
   return new Unnest(scan, clause, { ...scan.table, clustering, columns, columnByName })
