@@ -27,7 +27,10 @@ export const ACCEPTED: readonly (readonly [string, string?])[] = [
     "SELECT id FROM orders WHERE amount > 2 AND quantity > 1",
   ],
   ["SELECT id, NULL::integer AS n FROM orders", "SELECT id, NULL AS n FROM orders"],
-  ["SELECT id, CAST(amount AS integer) AS n FROM orders", "SELECT id, round(amount) AS n FROM orders"],
+  [
+    "SELECT id, CAST(amount AS integer) AS n FROM orders",
+    "SELECT id, iif(amount - floor(amount) = 0.5, 2 * round(amount / 2), round(amount)) AS n FROM orders",
+  ],
   ["SELECT id, CAST(quantity AS double precision) / 2 AS a, CAST(quantity AS real) AS b FROM orders"],
   ["SELECT id, CAST(amount AS number) AS a, CAST(id AS character varying) AS b FROM orders"],
   ["SELECT id, CAST(at AS timestamp with time zone) AS t FROM orders"],
