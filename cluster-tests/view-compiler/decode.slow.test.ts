@@ -120,10 +120,14 @@ test("a plan is cached until a table that it reads changes", () => {
 
 test("the empty text that earlier releases stored for a duration of zero is tolerated", () => {
   const sandbox = created("SELECT * FROM o")
-  sandbox.run("CREATE TABLE waits (id int PRIMARY KEY, d duration)")
-  sandbox.run("CREATE MATERIALIZED VIEW w AS SELECT * FROM waits WHERE d = 0s AND id > 0 PRIMARY KEY (id)")
-  expect(sandbox.table("w").view?.whereClause).toBe("d = 0s AND id > 0")
-  sandbox.descriptor = JSON.parse(JSON.stringify(sandbox.descriptor).replace("d = 0s", "d = ")) as SchemaDescriptor
+  // Those releases stored a filter and no query text. Only the filter's text matters here, not its type.
+  sandbox.run("CREATE TABLE waits (id int PRIMARY KEY, d int)")
+  sandbox.run("CREATE MATERIALIZED VIEW w AS SELECT id AS n FROM waits WHERE d = 0 AND id > 0 PRIMARY KEY (n)")
+  const asEarlier = (name: string, value: unknown): unknown => {
+    if (["semantics", "queryText", "listed"].includes(name)) return undefined
+    return value === "d = 0 AND id > 0" ? "d =  AND id > 0" : value
+  }
+  sandbox.descriptor = JSON.parse(JSON.stringify(sandbox.descriptor, asEarlier)) as SchemaDescriptor
   sandbox.run("ALTER TABLE waits RENAME id TO k")
   const { schema } = sandbox
   expect(createViewText(schema.table("ks", "w")!, lookupIn(schema), false)).toContain("WHERE d =  AND k > 0")

@@ -1,4 +1,5 @@
 import { expect } from "vitest"
+import { minOf } from "../../data/support/arrays.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import { createViewText } from "../describe/create-text-views.ts"
 import type { SchemaSandbox } from "../schema/testing-schema.ts"
@@ -11,7 +12,7 @@ export function expectDescribeRecreates(sandbox: SchemaSandbox, name: string): v
   const text = createViewText(sandbox.schema.table("ks", name)!, lookupIn(sandbox.schema), false)
   sandbox.run(`DROP MATERIALIZED VIEW ${name}`)
   const dropped = before.filter(({ id }) => !stored().some((each) => each.id === id))
-  sandbox.descriptor = { ...sandbox.descriptor, nextTableId: Math.min(...dropped.map(({ id }) => id)) }
+  sandbox.descriptor = { ...sandbox.descriptor, nextTableId: minOf(dropped.map(({ id }) => id)) }
   sandbox.run(text)
   expect(stored(), text).toEqual(before)
 }
