@@ -1,8 +1,6 @@
 // The semantics of a view. Descriptors store only 'sql'.
 import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../schema/schema.ts"
 
-export const VIEW_SEMANTICS: readonly ViewSemantics[] = ["cql", "sql"]
-
 /** Why a cluster accepts only "sql" for `--view-semantics` and its equivalents. */
 export const ONLY_SQL_VIEWS =
   "Extended views always follow SQL. Stored views are translated, and keep their columns. Remove the option."
