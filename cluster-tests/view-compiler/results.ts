@@ -5,7 +5,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { rowText, rowsOf } from "../sql-views/harness/rows.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { generatedDefinitions } from "./definitions.ts"
-import { CHANGES, INSERTS } from "./sample-rows.ts"
+import { CHANGES, INSERTS, type SampleRows } from "./sample-rows.ts"
 import { CREATE_KEYSPACE, TABLES, namedViewsOf } from "./sample-schema.ts"
 
 /** What SELECT * returns. */
@@ -29,30 +29,36 @@ export interface Result {
 /** Views share a cluster to save its start. More would make each schema change slower. */
 const VIEWS_PER_CLUSTER = 12
 
-export async function* resultsOf(indexes: readonly number[]): AsyncGenerator<Result> {
+export async function* resultsOf(
+  indexes: readonly number[],
+  rows: SampleRows = { inserts: INSERTS, changes: CHANGES },
+): AsyncGenerator<Result> {
   const definitions = generatedDefinitions()
   for (let start = 0; start < indexes.length; start += VIEWS_PER_CLUSTER) {
     const batch = indexes.slice(start, start + VIEWS_PER_CLUSTER)
-    yield* await run(batch.map((index) => ({ index, text: definitions[index]!.text })))
+    yield* await run(
+      batch.map((index) => ({ index, text: definitions[index]!.text })),
+      rows,
+    )
   }
 }
 
 /** If the cluster fails, runs each view alone to find the cause. */
-async function run(batch: readonly Result[]): Promise<Result[]> {
+async function run(batch: readonly Result[], rows: SampleRows): Promise<Result[]> {
   try {
     const results = batch.map((each) => ({ ...each }))
-    await fill(results)
+    await fill(results, rows)
     return results
   } catch (error) {
     if (batch.length === 1) return [{ ...batch[0]!, failure: String(error) }]
     const results: Result[] = []
-    for (const each of batch) results.push((await run([each]))[0]!)
+    for (const each of batch) results.push((await run([each], rows))[0]!)
     if (results.every(({ failure }) => failure === undefined)) throw error
     return results
   }
 }
 
-async function fill(results: readonly Result[]): Promise<void> {
+async function fill(results: readonly Result[], { inserts, changes }: SampleRows): Promise<void> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
@@ -61,7 +67,7 @@ async function fill(results: readonly Result[]): Promise<void> {
   const session = new Session(cluster)
   const named = namedViewsOf(results.map(({ text }) => text).join(" "))
   const creates = (relations: typeof TABLES): string[] => relations.map(({ create }) => create)
-  await cluster.wait(session.run([CREATE_KEYSPACE, ...creates(TABLES), ...INSERTS, ...creates(named)]))
+  await cluster.wait(session.run([CREATE_KEYSPACE, ...creates(TABLES), ...inserts, ...creates(named)]))
   for (const result of results) {
     await cluster.wait(session.send(result.text.replace(/\bmv\b/, `mv${result.index}`))).catch((error: unknown) => {
       if (!(error instanceof RequestError)) throw error
@@ -70,7 +76,7 @@ async function fill(results: readonly Result[]): Promise<void> {
   }
   const accepted = results.filter(({ error }) => error === undefined)
   for (const result of accepted) result.built = await cluster.wait(read(session, result))
-  await cluster.wait(session.run(CHANGES))
+  await cluster.wait(session.run(changes))
   for (const result of accepted) result.changed = await cluster.wait(read(session, result))
 }
 

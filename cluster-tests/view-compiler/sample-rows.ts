@@ -22,27 +22,37 @@ const VALUES: Readonly<Record<string, readonly string[]>> = {
   "frozen<list<int>>": ["[]", "[1]", "[2, 1]", "[3, 1, 3]"],
 }
 
-const terms = new RandomTerms(new SimulatedRandom("sample rows"))
+export interface SampleRows {
+  readonly inserts: readonly string[]
+  /** For each table: a new row, a replaced row, a changed cell, a deleted cell and a deleted row. */
+  readonly changes: readonly string[]
+}
 
-export const INSERTS: readonly string[] = TABLES.flatMap((table) =>
-  Array.from({ length: ROW_COUNTS[table.name]! }, (_, row) => insert(table, row)),
-)
+export const { inserts: INSERTS, changes: CHANGES } = sampleRows(() => "null")
 
-/** For each table: a new row, a replaced row, a changed cell, a deleted cell and a deleted row. */
-export const CHANGES: readonly string[] = TABLES.flatMap((table) => {
-  const [first, second] = table.columns.filter(({ name, type }) => !table.key.includes(name) && type !== "static")
-  const where = (row: number): string =>
-    keyOf(table, row)
-      .map((value, at) => `${table.key[at]} = ${value}`)
-      .join(" AND ")
-  return [
-    insert(table, ROW_COUNTS[table.name]!),
-    insert(table, 1),
-    `UPDATE ${table.name} SET ${first!.name} = ${VALUES[first!.type]!.at(-2)} WHERE ${where(3)}`,
-    `DELETE ${second!.name} FROM ${table.name} WHERE ${where(0)}`,
-    `DELETE FROM ${table.name} WHERE ${where(2)}`,
-  ]
-})
+/** `absent` returns what is written for a null of a type. */
+export function sampleRows(absent: (type: string) => string): SampleRows {
+  const terms = new RandomTerms(new SimulatedRandom("sample rows"))
+  const valueOf = (type: string): string => (terms.chance(0.1) ? absent(type) : terms.pick(VALUES[type]!))
+  const inserts = TABLES.flatMap((table) =>
+    Array.from({ length: ROW_COUNTS[table.name]! }, (_, row) => insert(table, row, valueOf)),
+  )
+  const changes = TABLES.flatMap((table) => {
+    const [first, second] = table.columns.filter(({ name, type }) => !table.key.includes(name) && type !== "static")
+    const where = (row: number): string =>
+      keyOf(table, row)
+        .map((value, at) => `${table.key[at]} = ${value}`)
+        .join(" AND ")
+    return [
+      insert(table, ROW_COUNTS[table.name]!, valueOf),
+      insert(table, 1, valueOf),
+      `UPDATE ${table.name} SET ${first!.name} = ${VALUES[first!.type]!.at(-2)} WHERE ${where(3)}`,
+      `UPDATE ${table.name} SET ${second!.name} = ${absent(second!.type)} WHERE ${where(0)}`,
+      `DELETE FROM ${table.name} WHERE ${where(2)}`,
+    ]
+  })
+  return { inserts, changes }
+}
 
 function keyOf({ name }: Relation, row: number): (string | number)[] {
   if (name === "e") return [row % 4, Math.floor(row / 4) + (row % 2)]
@@ -50,10 +60,8 @@ function keyOf({ name }: Relation, row: number): (string | number)[] {
 }
 
 /** The key's columns come first in every table. */
-function insert(table: Relation, row: number): string {
+function insert(table: Relation, row: number, valueOf: (type: string) => string): string {
   const key = keyOf(table, row)
-  const values = table.columns.map(
-    ({ type }, at) => key[at] ?? (terms.chance(0.1) ? "null" : terms.pick(VALUES[type]!)),
-  )
+  const values = table.columns.map(({ type }, at) => key[at] ?? valueOf(type))
   return `INSERT INTO ${table.name} (${table.columns.map(({ name }) => name).join(", ")}) VALUES (${values.join(", ")})`
 }

@@ -11,6 +11,7 @@ import type {
 import { withFields } from "../views/draft.ts"
 import { hasRefreshedRows } from "../views/stored/outdated-views.ts"
 import { type Version, renumbered } from "../views/stored/versions.ts"
+import { isNullIfEmpty } from "../../data/views/empty-values.ts"
 
 /** Texts, and what orders or hides the columns of a read. The recompiled view's values replace the stored ones. */
 const DESCRIPTIVE = [
@@ -29,6 +30,7 @@ const DESCRIPTIVE = [
 /** How expressions are evaluated when rows are read. These replace the stored values too, unless results are stored. */
 const EVALUATION = [
   "semantics",
+  "nullsEmptyValues",
   "isRevised",
   "equatesZeros",
   "hasFullRanges",
@@ -78,9 +80,19 @@ export function withSameRows(keyspace: KeyspaceDescriptor, stored: Version, comp
   const isSame = pairs.every(([old, next]) => {
     const withEvaluation = storesResults(keyspace, old, stored[0] as TableDescriptor)
     const layout = layoutOf(old, withEvaluation)
-    return layout === layoutOf(next, withEvaluation) && !callsCorrected(layout, stored[0] as TableDescriptor)
+    return (
+      layout === layoutOf(next, withEvaluation) &&
+      !keysEmptyValues(old, next) &&
+      !callsCorrected(layout, stored[0] as TableDescriptor)
+    )
   })
   return isSame ? pairs.map(([old, next]) => adopted(old, next)) : null
+}
+
+/** Whether the stored keys or filters took an empty value for a value, where the new ones take it for null. */
+function keysEmptyValues({ view }: TableDescriptor, next: TableDescriptor): boolean {
+  const context = next.columns.filter(({ hidden }) => hidden === "context")
+  return view?.nullsEmptyValues !== true && context.some((column) => isNullIfEmpty(next.view, column))
 }
 
 function callsCorrected(layout: string, { featureLevel = 0 }: TableDescriptor): boolean {

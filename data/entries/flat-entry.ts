@@ -34,6 +34,7 @@ import { type KeyForm, keyFormOf } from "../types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "../views/view-groups.ts"
 import { type Projection, viewShape, wrappedColumnOf } from "./view-shape.ts"
 import { WRAPPER_BYTES, flagOfValues } from "./wrapped-values.ts"
+import { isNullIfEmpty } from "../views/empty-values.ts"
 
 /** The precomputed layout of a view that this file supports. */
 export interface FlatView {
@@ -55,6 +56,7 @@ export interface FlatView {
   /** What precedes the size of the new key column's value, if the key holds it in a wrapper (wrapped-values.ts). */
   readonly wrapperFlag: Buffer | null
   readonly isNullable: boolean
+  readonly isKeyNullIfEmpty: boolean
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
   readonly witness: ColumnId
@@ -119,6 +121,7 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
     keyForm: view.keyForms.partition?.[keyIndex] ?? null,
     wrapperFlag: wrapper === undefined ? null : flagOfValues(wrapper.text.includes("nulls_first")),
     isNullable: shape.nulls !== null,
+    isKeyNullIfEmpty: isNullIfEmpty(shape, base.columnById[shape.newKeys[0]?.baseColumn ?? -1]),
     projections: shape.projections,
     contextProjections: shape.contextProjections,
     witness: shape.witness,
@@ -132,13 +135,20 @@ function wrapsAsItIs(computed: ComputedColumn, base: TableSchema, column: Column
   return type.kind === "native" && type.name !== "duration" && keyFormOf(type) === null
 }
 
-/** Whether the row outlives its cell of a nullable key column, so that it has a null entry (null-entry.ts). */
+/** Whether the row outlives its cell of a nullable key column, so that it has a null entry (null-entry.ts), or that cell is null. */
 export function reachesNullKey(view: FlatView, row: FlatRow): boolean {
+  if (hasEmptyKey(view, row)) return true
   if (!view.isNullable) return false
   const keyEnd = endOf(row, row.find(view.newKey, 0))
   if (keyEnd === Infinity) return false
   for (let cell = 0; cell < row.count; cell++) if (endOf(row, cell) > keyEnd) return true
   return row.hasMarker && (row.markerExpiresAt || Infinity) > keyEnd
+}
+
+/** Whether the row's cell of the new key column is an empty value that means null. */
+export function hasEmptyKey(view: FlatView, row: FlatRow): boolean {
+  const cell = view.isKeyNullIfEmpty ? row.find(view.newKey, 0) : -1
+  return cell >= 0 && row.kinds[cell] !== CELL_KIND.tombstone && row.starts[cell] === row.ends[cell]
 }
 
 /** Whether the write can leave a replica that has missed others at a null key (`staleNullKeys` in null-entry.ts). */

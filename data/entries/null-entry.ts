@@ -22,7 +22,7 @@ import type { ColumnId, TableSchema } from "../schema/schema.ts"
 import { unpackTuple } from "../types/tuples.ts"
 import { equalKeys, keyOf, matchesFilters } from "./view-key.ts"
 import { type NullsShape, type ViewShape, isData, viewShape } from "./view-shape.ts"
-import { type CellValue, baseKeyValues, findCell } from "./view-values.ts"
+import { type CellValue, baseKeyValues, columnValue, findCell } from "./view-values.ts"
 
 export interface Interval {
   readonly fromSeconds: number
@@ -193,7 +193,9 @@ function staysOf(base: TableSchema, view: TableSchema, keyed: KeyedRow): Stay[] 
       return value === null ? null : asBuffer(value)
     }
     if (!matchesFilters(base, shape, primaryKey, valueOf)) break
-    const isExcluded = (shape.nulls as NullsShape).absent.some((id) => valueOf(id) !== null)
+    const isExcluded = (shape.nulls as NullsShape).absent.some(
+      (id) => columnValue(base, shape, primaryKey, id, valueOf) !== null,
+    )
     const written = isExcluded ? null : keyOf(base, shape, primaryKey, valueOf)
     const key = written === null ? null : normalizeViewKey(view, written)
     if (written !== null && key !== null && isNullKey(shape, key)) {

@@ -110,6 +110,7 @@ export interface ViewShape {
   readonly witness: ColumnId
   readonly unnest: UnnestShape | null
   readonly nulls: NullsShape | null
+  readonly nullsEmptyValues?: true
   /**
    * The projections for a full entry and for a retraction, which has only the context. Both are sorted by view column.
    */
@@ -176,6 +177,7 @@ function buildShape(view: TableSchema): ViewShape {
     witness: descriptor.witness,
     unnest: unnestShape(descriptor),
     nulls,
+    ...(descriptor.nullsEmptyValues && { nullsEmptyValues: true }),
   }
 }
 

@@ -8,6 +8,7 @@ import { MISSING_VALUE, decodeClustering } from "../rows/row-format.ts"
 import type { ColumnId, ComputedColumn, TableSchema } from "../schema/schema.ts"
 import { keyFormOf } from "../types/key-form.ts"
 import { FIRST_COMPUTED_ID, type ViewShape } from "./view-shape.ts"
+import { isNullIfEmpty } from "../views/empty-values.ts"
 
 // One write needs the same row's key for each view and each entry, so the last result is cached.
 let lastKeyRow: KeyedRow | null = null
@@ -45,7 +46,9 @@ export function columnValue(
     const index = primaryKeyIndex(base, column)
     const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
     // Rows of compact tables may lack a clustering value.
-    return value === MISSING_VALUE ? null : value
+    return value === MISSING_VALUE || (value?.length === 0 && isNullIfEmpty(shape, base.columnById[column]))
+      ? null
+      : value
   }
   const computed = shape.computed.get(column) as ComputedColumn
   const values: (Buffer | null)[] = []

@@ -18,7 +18,7 @@ import {
   isElement,
   viewShape,
 } from "../../../data/entries/view-shape.ts"
-import { type CellValue, keyValue } from "../../../data/entries/view-values.ts"
+import { type CellValue, columnValue, keyValue } from "../../../data/entries/view-values.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { holdsFailure, isOmitted } from "../entries/omission.ts"
 import { plainRow } from "../entries/plain-row.ts"
@@ -26,6 +26,7 @@ import { GroupKeys } from "./group-keys.ts"
 import { tolerantSchema } from "../entries/tolerant-schema.ts"
 import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
+import { isNullIfEmpty } from "../../../data/views/empty-values.ts"
 
 const TRUE = Buffer.of(1)
 
@@ -120,8 +121,12 @@ export class RowStep {
     return this.#condition === null || isTrue(this.value(this.#condition))
   }
 
-  value({ id, computed }: ColumnSchema, view: TableSchema = this.#view): Buffer | null {
-    if (computed === undefined) return this.#key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
+  value(column: ColumnSchema, view: TableSchema = this.#view): Buffer | null {
+    const { id, computed } = column
+    if (computed === undefined) {
+      const value = this.#key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
+      return value?.length === 0 && isNullIfEmpty(view.view, column) ? null : value
+    }
     return evaluatorOf(
       view,
       computed,
@@ -159,7 +164,8 @@ export class RowStep {
   #project(base: TableSchema, primaryKey: readonly Buffer[], cell: CellValue): void {
     const shape = this.#shape
     if (!matchesFilters(base, shape, primaryKey, cell)) return
-    if (shape.nulls !== null) for (const id of shape.nulls.absent) if (cell(id) !== null) return
+    if (shape.nulls !== null)
+      for (const id of shape.nulls.absent) if (columnValue(base, shape, primaryKey, id, cell) !== null) return
     for (const id of shape.nonEmpty)
       if (shape.projections.some((each) => each.view === id && cell(each.base) === null)) return
     const key = this.groups.of(base, primaryKey, cell)

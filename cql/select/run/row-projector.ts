@@ -47,8 +47,8 @@ export class RowProjector {
   /** Appends one result row for the row at `bytes[from, ...)`. */
   row(bytes: Buffer, from: number, nowSeconds: number, out: ByteWriter): void {
     if (this.#hasShapes && (itemFlags(bytes, from) & FLAG.simple) !== 0) {
-      this.#shapeOf(bytes, from).append(bytes, from, this.reader, out)
-      return
+      const shape = this.#shapeOf(bytes, from)
+      if (!shape.hasEmptyValue(bytes, from)) return shape.append(bytes, from, this.reader, out)
     }
     this.reader.row(bytes, from, nowSeconds)
     this.reader.append(0, this.#columns.length, out)

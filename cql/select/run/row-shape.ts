@@ -7,6 +7,7 @@ import { componentEnd } from "../../../data/schema/comparator.ts"
 import { clusteringEnd, clusteringStart, itemSize, simpleColumnsAt } from "../../../data/rows/row-format.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema/schema.ts"
 import type { RowReader } from "./select-row-reader.ts"
+import { isNullIfEmpty } from "../../../data/views/empty-values.ts"
 
 /** The kinds of pieces. Each piece is three integers: its kind, a and b. */
 const PIECE = {
@@ -33,8 +34,15 @@ export class RowShape {
   readonly #walked: number
   readonly #starts: Int32Array
   readonly #clusteringColumns: number
+  /** The positions of the selected values that are null if they are empty, in ascending order. */
+  readonly #nullIfEmpty: readonly number[]
 
-  private constructor(header: Buffer, pieces: readonly number[], clusteringColumns: number) {
+  private constructor(
+    header: Buffer,
+    pieces: readonly number[],
+    clusteringColumns: number,
+    nullIfEmpty: readonly number[],
+  ) {
     let walked = 0
     let isWhole = true
     const columns = readUint16(header, 0)
@@ -51,6 +59,7 @@ export class RowShape {
     this.#walked = walked
     this.#starts = new Int32Array(columns + 1)
     this.#clusteringColumns = clusteringColumns
+    this.#nullIfEmpty = nullIfEmpty
   }
 
   /** Builds the shape of the SIMPLE row at `from`. `columns` are the result columns. */
@@ -66,7 +75,10 @@ export class RowShape {
       else if (ids.includes(column.id)) addPiece(pieces, PIECE.values, ids.indexOf(column.id))
       else pieces.push(PIECE.missing, 0, 0)
     })
-    return new RowShape(unpooledCopy(header), pieces, table.clustering.length)
+    const nullIfEmpty = ids.flatMap((id, index) =>
+      columns.some((column) => column.id === id && isNullIfEmpty(table.view, column)) ? index : [],
+    )
+    return new RowShape(unpooledCopy(header), pieces, table.clustering.length, nullIfEmpty)
   }
 
   /** Returns true if the SIMPLE row at `from` has this shape. */
@@ -76,6 +88,20 @@ export class RowShape {
     // For a few bytes, a loop is faster than compare().
     for (let index = 0; index < header.length; index++) if (bytes[at + index] !== header[index]) return false
     return true
+  }
+
+  /** Whether a selected value is empty and means null, so that it cannot be copied. REQUIRES: the row has this shape. */
+  hasEmptyValue(bytes: Buffer, from: number): boolean {
+    const positions = this.#nullIfEmpty
+    if (positions.length === 0) return false
+    let at = simpleColumnsAt(bytes, from) + this.#header.length
+    for (let index = 0, next = 0; next < positions.length; index++) {
+      const length = readInt32(bytes, at)
+      if (index === positions[next] && length === 0) return true
+      if (index === positions[next]) next++
+      at += 4 + length
+    }
+    return false
   }
 
   /** Appends the result row. REQUIRES: the row has this shape, and `reader` is positioned on its partition. */

@@ -26,6 +26,7 @@ import type { SourceQuery } from "../run/select-definition.ts"
 import { ReadCondition } from "../run/read-condition.ts"
 import { JoinBounds } from "./join-bounds.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { isNullIfEmpty } from "../../../data/views/empty-values.ts"
 
 /** A join definition and the tables that store its sides. */
 export interface JoinTables {
@@ -134,7 +135,7 @@ export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (SideR
       continue
     }
     for (const cell of row.cells) {
-      if (cell.column !== stored.id) continue
+      if (cell.column !== stored.id || (cell.value?.length === 0 && isNullIfEmpty(tables.left.view, stored))) continue
       const isTimeless = !tables.keepsTimes && cell.kind === CELL_KIND.plain && cell.path === null
       cells.push(isTimeless ? timelessCell(shown, cell.value) : { ...cell, column: shown })
     }

@@ -88,7 +88,7 @@ export function rowsView(layout: Rows & Pick<Layout, "rank">, input: Scan | Unne
     nextColumnId: builder.columns.length,
     droppedColumns: [],
     options,
-    view: target.semantics === "sql" ? { ...view, semantics: "sql" } : view,
+    view: target.semantics === "sql" ? { ...view, semantics: "sql", nullsEmptyValues: true } : view,
     epoch: 0,
     truncationEpoch: 0,
   })

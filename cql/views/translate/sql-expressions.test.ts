@@ -82,7 +82,21 @@ function resultsOf(node: Selectable, semantics: ViewSemantics): unknown[] {
 
 test.each([
   ...["i / j", "i % j", "b / j", "i / (j + 0) + 1", "i + s", "s + 1", "s * 2", "s / s", "-i", "abs(i)", "mod(i, 2)"],
-  ...["i * 1.5", "x * 1.5", "f * 2", "f + i", "f + b", "d * 1.5", "d + i", "d % 2", "1.5", "i + 1 / 2", "x / 2"],
+  ...[
+    "i * 1.5",
+    "x * 1.5",
+    "f * 2",
+    "f + i",
+    "f + b",
+    "d * 1.5",
+    "d + i",
+    "d % 2",
+    "d * 2",
+    "1 - d",
+    "1.5",
+    "i + 1 / 2",
+    "x / 2",
+  ],
   ...[
     "d > 1 / 2",
     "d < 1 / 2",

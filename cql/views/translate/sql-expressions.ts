@@ -50,10 +50,14 @@ function withTypedLiterals(node: Selectable, types: ExpressionTypes): Selectable
   const beside = operands.map((each) => (isLiteral(each) ? null : types.factsOf(each).type)).find(Boolean) ?? null
   const [inCql, sql] = [types.typeOf(node, "cql"), types.typeOf(node, "sql")]
   const changesType = inCql !== null && sql !== null && typeName(inCql) !== typeName(sql) && hasFraction(inCql)
+  const isExact = node.kind === "arithmetic" && beside !== null && typeName(beside) === "decimal"
   return replaceNodes(node, (each) => {
     if (each === node) return null
     const bare = withoutParentheses(each)
     if (!operands.includes(each) || !isLiteral(each)) return each
+    // CQL gave an integer one digit after the point, and so the scale of the result.
+    if (bare.kind === "constant" && bare.type === "integer" && isExact)
+      return { ...bare, type: "float", text: `${bare.text}.0` }
     if (bare.kind === "constant") return changesType && bare.type === "float" ? asOperand(hinted(bare, inCql)) : each
     if (bare.kind !== "arithmetic" || beside === null || !hasFraction(beside) || node.kind !== "sql") return each
     return replaceNodes(each, (part) => (part.kind === "constant" ? asOperand(hinted(part, beside)) : null))
