@@ -179,7 +179,9 @@ export function resultColumns(
     position: -1,
     reversed: false,
   }))
-  const columns = [...key, ...values, ...shown.filter(({ kind }) => kind === "regular")].map((column, id) => ({
+  const { hasListedColumns, listed } = source.view ?? {}
+  const regulars = shown.filter(({ kind, name }) => kind === "regular" && (!hasListedColumns || listed?.includes(name)))
+  const columns = [...key, ...values, ...regulars].map((column, id) => ({
     id,
     ...column,
   }))

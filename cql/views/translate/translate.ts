@@ -44,7 +44,9 @@ export function translation(text: string, view: TableDescriptor, keyspace: Keysp
         : { query, names }
   const { start, end } = spanOf(written) as Span
   const parts = [queryText(result.query, SEPARATOR), statement.queryText.slice(end - start).trim()]
-  const isListed = JSON.stringify(result.names) === JSON.stringify(listed)
+  // A view that only rekeys a table has its columns in a table's order, and goes on gaining those that the table gains.
+  const followsTable = usersText === undefined && view.view?.includeAllColumns === true
+  const isListed = followsTable || JSON.stringify(result.names) === JSON.stringify(listed)
   return { query: parts.filter(Boolean).join(SEPARATOR), ...(!isListed && { listed }) }
 }
 

@@ -1,0 +1,13 @@
+CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3};
+CREATE TABLE k.orders (id int PRIMARY KEY, shop int, quantity int, parts int);
+CREATE TABLE k.readings (device text, ts timestamp, value int, PRIMARY KEY (device, ts)) WITH default_time_to_live = 172800;
+CREATE TABLE k.hours (device text, hour timestamp, total int, PRIMARY KEY (device, hour));
+CREATE MATERIALIZED VIEW k.per_shop AS SELECT shop, sum(quantity) AS total, avg(quantity) FROM k.orders GROUP BY shop WITH query_rewrite = true;
+CREATE INDEX by_total ON k.per_shop (total);
+CREATE MATERIALIZED VIEW k.big AS SELECT shop, total FROM k.per_shop WHERE total > 5;
+CREATE MATERIALIZED VIEW k.daily AS SELECT sum(total) AS total FROM k.per_shop WITH refresh = 'on_demand';
+CREATE MATERIALIZED VIEW k.counted AS SELECT shop, sum(quantity) AS total FROM k.orders GROUP BY shop WITH aggregation = 'totals';
+CREATE MATERIALIZED VIEW k.top AS SELECT id FROM k.orders ORDER BY quantity DESC LIMIT 2;
+CREATE MATERIALIZED VIEW k.ratio AS SELECT id, quantity / parts FROM k.orders;
+CREATE MATERIALIZED VIEW k.synced AS SELECT * FROM k.orders WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id) WITH synchronous_updates = true;
+CREATE MATERIALIZED VIEW k.open_hours AS SELECT device, date_trunc('hour', ts) AS hour, sum(value) AS total FROM k.readings GROUP BY 1, 2 WITH fills = {'table': 'hours', 'until': '6h'};
