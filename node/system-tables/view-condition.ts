@@ -32,6 +32,7 @@ const EXPORTED: ReadonlySet<string> = new Set<keyof ViewDescriptor>([
   "longKeys",
   "equalForms",
   "semantics",
+  "nullsEmptyValues",
   "listed",
   "isRevised",
   "equatesZeros",
