@@ -48,7 +48,7 @@ const PARTS: Readonly<Record<string, string>> = {
     "restart-checkpoint.ts computed jobs fills waits stages view-manager.ts refresh scrub omissions backfill outbox totals aggregates entries state",
   cql: "compile.ts matching preview transactions explain subscribe lifecycle describe roles rewrite schema fills views catalog writes constraints select select/sources select/run where expressions views/plan terms functions scripts java values protocol plan.ts copy-bound-values.ts forwarding-reply.ts request.ts audit-subject.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   "cql/views":
-    "choose-plan.ts written-key compile.ts cassandra-view.ts unique-keys.ts unique refusals.ts draft.ts resolve lower clock emit place rewrite bind query limits.ts stored plan",
+    "translate choose-plan.ts written-key compile.ts cassandra-view.ts unique-keys.ts unique refusals.ts draft.ts resolve lower clock emit place rewrite bind query limits.ts stored plan",
   storage:
     "open-store.ts open-log.ts store.ts store-operations.ts snapshot-rows.ts snapshot-cursor.ts snapshot-columns.ts snapshot-sources.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }

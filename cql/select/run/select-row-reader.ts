@@ -40,8 +40,8 @@ export class RowReader implements RowValues {
   }[]
   /** The slot of each static or regular column, by column id, or -1 if the column is not requested. */
   readonly #slotById: Int32Array
-  /** By slot: the least length of a value that is not null. */
-  readonly #leastLengths: Int8Array
+  /** By slot: the minimum length of a value that is not null. */
+  readonly #minLengths: Int8Array
   readonly #table: TableSchema
   /** Whether the partition key is the value of its only column. */
   readonly #isKeyValue: boolean
@@ -92,7 +92,7 @@ export class RowReader implements RowValues {
     for (const slot of [...this.#staticSlots, ...this.#regularSlots])
       this.#slotById[(columns[slot] as ColumnSchema).id] = slot
     this.#lastColumn = this.#slotById.findLastIndex((slot) => slot >= 0)
-    this.#leastLengths = Int8Array.from(columns, (column) => Number(isNullIfEmpty(table.view, column)))
+    this.#minLengths = Int8Array.from(columns, (column) => Number(isNullIfEmpty(table.view, column)))
     this.#table = table
     this.#isKeyValue = table.partitionKey.length === 1 && !hasBareKey(table)
     this.#normalizedKeyTable = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
@@ -228,7 +228,7 @@ export class RowReader implements RowValues {
   #set(slot: number, source: Buffer, start: number, length: number): void {
     this.#sources[slot] = source
     this.#starts[slot] = start
-    this.#lengths[slot] = length < (this.#leastLengths[slot] as number) ? -1 : length
+    this.#lengths[slot] = length < (this.#minLengths[slot] as number) ? -1 : length
   }
 
   #clear(slots: readonly number[]): void {

@@ -10,6 +10,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { hasAggregate } from "../../select/run/select-having.ts"
 import { columnNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { expressionCanBeNull } from "../plan/nullable-keys.ts"
 import { needsWindow, withoutOver } from "../plan/window-functions.ts"
 
 /** The other window functions return their first argument. */
@@ -45,12 +46,15 @@ export class ExpressionTypes {
     return node
   }
 
-  isKnown(node: Selectable): boolean {
-    return this.#facts.has(node)
-  }
-
   factsOf(node: Selectable): Facts {
     return this.#facts.get(node) ?? UNKNOWN
+  }
+
+  /** Decides by the facts of the operands, as the compiler does. */
+  canBeNull(written: Selectable): boolean {
+    const isNullable = (node: Selectable): boolean => this.#facts.get(node)?.isNullable ?? this.canBeNull(node)
+    const isGroup = written.kind === "tuple" && written.elements.length === 1
+    return isGroup ? isNullable(written.elements[0] as Selectable) : expressionCanBeNull(written, isNullable)
   }
 
   /** Computes the type from those of the operands. Returns null if one of those is unknown, or the node is invalid. */
@@ -59,13 +63,15 @@ export class ExpressionTypes {
       const name = WINDOW_TYPES[node.name.name]
       return name === undefined ? this.factsOf(node.arguments[0] as Selectable).type : nativeType(name)
     }
-    const type = orRefusal(() => typeIn(...this.#overColumns(node, semantics)))
+    const [plain, table] = this.#overColumns(node, semantics)
+    const type = orRefusal(() => typeIn(plain, table))
     return type instanceof RequestError ? null : type
   }
 
   /** Whether SQL has an operator, cast or function of its own for the node, whose result can differ from CQL's. */
   differs(node: Selectable): boolean {
-    const constructs = orRefusal(() => constructsIn(...this.#overColumns(node, "sql")))
+    const [plain, table] = this.#overColumns(node, "sql")
+    const constructs = orRefusal(() => constructsIn(plain, table))
     return !(constructs instanceof RequestError) && constructs.differences.size + constructs.revisions.size > 0
   }
 

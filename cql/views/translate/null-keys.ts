@@ -7,8 +7,9 @@ import { joinsOf, leavesOf, queriesIn, replaceSyntax, selectorsOf, starsOf } fro
 import { columnNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { rankLimit } from "../bind/rank-limit.ts"
 import { withoutOver } from "../plan/window-functions.ts"
-import { isDirect } from "../resolve/direct.ts"
-import { type Column, type Scope, columnOf } from "./names.ts"
+import { isRow } from "../query/query.ts"
+import { hasStarAndMore, isDirect } from "../resolve/direct.ts"
+import { type Column, type Scope, columnOf } from "./scope.ts"
 import { nodeText } from "./print-query.ts"
 
 /** A definition that needed lowering kept all its nulls. Its stars and rows did not count, as they do in SQL. */
@@ -19,19 +20,15 @@ export function leavesOutNulls(definition: ViewQuery): boolean {
     "branches" in query.from.query &&
     starsOf(query).length === query.selectors.length &&
     query.orderBy?.some(({ expression }) => expression.kind === "constant") === true
-  const hasStarAndMore = (query: ViewQuery): boolean =>
-    "branches" in query &&
-    query.branches.some((each) => "from" in each && starsOf(each).length > 0 && each.selectors.length > 1)
+  const isUnionOfStars = (query: ViewQuery): boolean => "branches" in query && query.branches.some(hasStarAndMore)
   const [plain] = replaceSyntax([definition], (part) => {
     if (!("selectors" in part)) return part
     const select = part as SelectQuery
-    const groupBy = select.groupBy.flatMap((node) =>
-      node.kind === "tuple" && node.elements.length > 1 ? node.elements : node,
-    )
+    const groupBy = select.groupBy.flatMap((node) => (isRow(node) ? node.elements : node))
     return { ...select, selectors: selectorsOf(select), groupBy }
   })
   return (
-    isDirect(plain as ViewQuery) && !queriesIn(definition).some((each) => isSortedUnion(each) || hasStarAndMore(each))
+    isDirect(plain as ViewQuery) && !queriesIn(definition).some((each) => isSortedUnion(each) || isUnionOfStars(each))
   )
 }
 
@@ -53,12 +50,8 @@ export function rankedTerms(
   const all = [...limits.map((partitionBy) => ({ partitionBy, orderBy })), ...orders]
   const termsOf = (order: (typeof all)[number]): Selectable[] =>
     [...order.partitionBy, ...order.orderBy.map(({ expression }) => expression)].map(expanded)
-  const name =
-    limits.length > 0
-      ? limit?.withTies
-        ? "rank"
-        : "row_number"
-      : results.flatMap(nodesIn).find(isRankingCall)?.name.name
+  const ofLimit = limit?.withTies === true ? "rank" : "row_number"
+  const name = limits.length > 0 ? ofLimit : results.flatMap(nodesIn).find(isRankingCall)?.name.name
   const isPlain =
     new Set(all.map((each) => termsOf(each).map(nodeText).join() + each.orderBy.map((key) => key.descending).join()))
       .size === 1 &&

@@ -80,71 +80,21 @@ function resultsOf(node: Selectable, semantics: ViewSemantics): unknown[] {
   return [typeName(typeIn(node, own)), ...values]
 }
 
-test.each([
-  ...["i / j", "i % j", "b / j", "i / (j + 0) + 1", "i + s", "s + 1", "s * 2", "s / s", "-i", "abs(i)", "mod(i, 2)"],
-  ...[
-    "i * 1.5",
-    "x * 1.5",
-    "f * 2",
-    "f + i",
-    "f + b",
-    "d * 1.5",
-    "d + i",
-    "d % 2",
-    "d * 2",
-    "1 - d",
-    "1.5",
-    "i + 1 / 2",
-    "x / 2",
-  ],
-  ...[
-    "d > 1 / 2",
-    "d < 1 / 2",
-    "x < 5 / 2",
-    "i > 1.5",
-    "f = 1.5",
-    "coalesce(i, 1.5)",
-    "coalesce(f, i)",
-    "greatest(i, f)",
-  ],
-  ...["CASE WHEN ok THEN 1.5 ELSE i END", "CASE WHEN ok THEN 1.5 ELSE 2 END", "nullif(i, 7)", "least(i, 1.5)"],
-  ...["CAST(x AS int)", "d::bigint", "f::smallint", "CAST(i AS float)", "CAST(d AS double)"],
-  ...["round(x)", "round(f)", "round(b)", "round(d)", "round(d, 1)", "round(i, 1)", "floor(x)", "floor(b)", "ceil(i)"],
-  // Only the scale of a decimal, or the sign of a zero, differs.
-  ...["d + x = 4", "CAST(x AS decimal) = 3", "ceil(f) + 0"],
-  ...[
-    "exp(i)",
-    "exp(x)",
-    "log(abs(x))",
-    "log(abs(i))",
-    "log10(abs(i))",
-    "log10(abs(x))",
-    "sqrt(abs(x))",
-    "power(i, 2)",
-  ],
-  ...[
-    "x::text",
-    "f::text",
-    "d::text",
-    "ok::text",
-    "at::text",
-    "day::text",
-    "i::text",
-    "concat(t, x, ok)",
-    "t || i",
-    "t || x",
-  ],
-  ...["t LIKE 'a\\b'", "t LIKE 'a%'", "t NOT ILIKE t", "upper(t)", "length(t) / 2", "to_char(at, 'YYYY-MM')", "[i, j]"],
-  ...["day + 1d", "day - interval '2 days'", "at + 1h", "at::date", "extract(year FROM at)", "extract(second FROM at)"],
-  ...[
-    "date_trunc('day', at)",
-    "date_trunc('month', day)",
-    "floor(at, 1h)",
-    "date_part('hour', at)",
-    "at - at",
-    "day - day",
-  ],
-])("%s keeps its type and values", (text) => {
+/** Results that differ only in the scale of a decimal, or in the sign of a zero, are compared by value. */
+const EXPRESSIONS = `
+  i / j; i % j; b / j; i / (j + 0) + 1; i + s; s + 1; s * 2; s / s; -i; abs(i); mod(i, 2); i * 1.5; x * 1.5;
+  f * 2; f + i; f + b; d * 1.5; d + i; d % 2; d * 2; 1 - d; 1.5; i + 1 / 2; x / 2; d > 1 / 2; d < 1 / 2;
+  x < 5 / 2; i > 1.5; f = 1.5; coalesce(i, 1.5); coalesce(f, i); greatest(i, f);
+  CASE WHEN ok THEN 1.5 ELSE i END; CASE WHEN ok THEN 1.5 ELSE 2 END; nullif(i, 7); least(i, 1.5);
+  CAST(x AS int); d::bigint; f::smallint; CAST(i AS float); CAST(d AS double); round(x); round(f); round(b);
+  round(d); round(d, 1); round(i, 1); floor(x); floor(b); ceil(i); d + x = 4; CAST(x AS decimal) = 3;
+  ceil(f) + 0; exp(i); exp(x); log(abs(x)); log(abs(i)); log10(abs(i)); log10(abs(x)); sqrt(abs(x));
+  power(i, 2); x::text; f::text; d::text; ok::text; at::text; day::text; i::text; concat(t, x, ok); t || i;
+  t || x; t LIKE 'a\\b'; t LIKE 'a%'; t NOT ILIKE t; upper(t); length(t) / 2; to_char(at, 'YYYY-MM'); [i, j];
+  day + 1d; day - interval '2 days'; at + 1h; at::date; extract(year FROM at); extract(second FROM at);
+  date_trunc('day', at); date_trunc('month', day); floor(at, 1h); date_part('hour', at); at - at; day - day`
+
+test.each(EXPRESSIONS.split(";").map((text) => text.trim()))("%s keeps its type and values", (text) => {
   const sql = translated(text)
   expect(resultsOf(parseExpression(sql), "sql"), sql).toEqual(resultsOf(parseExpression(text), "cql"))
 })

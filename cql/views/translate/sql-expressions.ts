@@ -8,15 +8,13 @@ import { allOf, sqlNode, withoutParentheses } from "../../language/conditions.ts
 import { asOperand, callNode, replaceNodes } from "../../terms/expression-tree.ts"
 import { inherit } from "../../terms/inherited-expressions.ts"
 import { isInteger, numericName } from "../../values/numbers.ts"
-import { isRow } from "../query/query.ts"
+import { isCallOf, isRow } from "../query/query.ts"
 import { type ExpressionTypes, isLiteral } from "./expression-types.ts"
 
 type Call = FunctionNode<Selectable>
 
 const ZERO: Selectable = { kind: "constant", type: "integer", text: "0" }
 const HALF: Selectable = { kind: "constant", type: "float", text: "0.5" }
-/** SQL's results of these differ only where CQL's were wrong. */
-const CASE_MAPPINGS = ["lower", "upper", "initcap"]
 
 /** `hasRows` tells whether an aggregate has at least one row, as it has with GROUP BY. */
 export function inSql(written: Selectable, types: ExpressionTypes, hasRows: boolean): Selectable {
@@ -84,8 +82,9 @@ function withSameValues(node: Selectable, type: CqlType, types: ExpressionTypes,
   }
   const call = node.kind === "function" ? withSameResult(node, type, types, hasRows) : null
   if (call !== null) return call
-  // SQL has no way to format a value as CQL does, or to drop the nulls of a list that it builds.
-  const isFormatted = ["text", "ascii"].includes(typeName(type)) && !isCallOf(node, ...CASE_MAPPINGS)
+  // SQL has no way to format a value as CQL does, or to drop the nulls of a list that it builds. Its case
+  // mappings differ only where those of CQL were wrong.
+  const isFormatted = ["text", "ascii"].includes(typeName(type)) && !isCallOf(node, "lower", "upper", "initcap")
   const needsCql = isFormatted ? types.differs(node) : node.kind === "list" && !isLiteral(node)
   return needsCql ? inherit({ node, semantics: "cql" }, "sql") : node
 }
@@ -136,10 +135,6 @@ function truncated(node: Selectable): Selectable {
 
 function hinted(constant: Selectable, type: CqlType): Selectable {
   return { kind: "typeHint", type: { kind: "native", name: typeName(type) }, operand: constant }
-}
-
-function isCallOf(node: Selectable, ...names: readonly string[]): boolean {
-  return node.kind === "function" && names.includes(node.name.name)
 }
 
 function isWhole(type: CqlType): boolean {

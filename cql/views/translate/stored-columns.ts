@@ -5,7 +5,7 @@ import { rowsTable, shownTable } from "../../../data/schema/shown-table.ts"
 import { sideIndex } from "../../../data/views/join-sides.ts"
 import { versionOf } from "../stored/dependencies.ts"
 import { listedNamesOf } from "../stored/listed-columns.ts"
-import type { Column } from "./names.ts"
+import type { Column } from "./scope.ts"
 
 /** What makes a term a part of a key. */
 export type KeyClause = "groups" | "ranking" | "primaryKey"
