@@ -5,7 +5,7 @@ import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 
 const view = (select: string): string => `CREATE MATERIALIZED VIEW k.v AS ${select}`
 const JOIN = view("SELECT t.a, t.p, u.n FROM k.t JOIN k.u ON t.a = u.a PRIMARY KEY (a, p)")
-const CHAIN = view("SELECT t.a, t.p, y.n FROM k.t LEFT JOIN k.u x ON x.n = t.a LEFT JOIN k.u y ON y.a - 1 = t.a")
+const CHAIN = view("SELECT t.p, y.n FROM k.t LEFT JOIN k.u x ON x.n = t.a LEFT JOIN k.u y ON y.a - 1 = t.a")
 const SUM = view("SELECT a, max(b) AS n FROM k.t GROUP BY a")
 const WRITE = "UPDATE k.t SET b = 1000 WHERE p = 1"
 

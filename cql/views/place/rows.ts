@@ -1,6 +1,7 @@
 // Lays out a Project. Without PRIMARY KEY, it gets the key of its source. Key columns that it does not select are added,
 // because drivers need a view's whole key.
 import { NULLABLE_ELEMENT, isElement } from "../../../data/entries/view-shape.ts"
+import { unwrappedName } from "../../../data/schema/logical-columns.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -8,7 +9,7 @@ import { columnNode, columnsIn } from "../../terms/expression-tree.ts"
 import { CONSTANT_KEY, type JoinKey, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
 import { Join } from "../plan/join.ts"
-import { isNullableElement, keyNameOf, nullableKey } from "../plan/nullable-keys.ts"
+import { isKeyName, isNullableElement, keyNameOf, nullableKey, wrappedIn } from "../plan/nullable-keys.ts"
 import type { Project } from "../plan/project.ts"
 import { Selection } from "../plan/selection.ts"
 import { type Source, filterOf, whereOf } from "../rewrite/merge.ts"
@@ -95,10 +96,25 @@ function keyOfJoin(project: Project, join: Join, rows: Selection): PrimaryKeyDef
     return selected?.name ?? rows.add(equal.find(({ kind }) => kind === "column") ?? (equal[0] as Selectable))
   }
   const keys = storable(joinKeys(whereOf(project), join).keys, join)
-  return {
-    partitionKey: keys.map(({ expressions }) => nameOf(expressions.filter((_, side) => !join.isOuter(side)))),
-    clustering: unjoinedKeyColumns(join, keys).map(({ fullName }) => rows.select(columnNode(fullName))),
+  const partitionKey = keys.map(({ expressions }) => nameOf(expressions.filter((_, side) => !join.isOuter(side))))
+  const others = unjoinedKeyColumns(join, keys)
+  const added = others.filter(({ fullName }) => rows.find(columnNode(fullName)) === undefined)
+  // Users know the key `a$key` as `a`, so its value takes that name before another table's key column can.
+  for (const key of partitionKey.filter(isKeyName)) {
+    const [name, value] = [unwrappedName(key), valueOfKey(rows.columns.get(key) as Selectable, join)]
+    const isRival = ({ column, fullName }: (typeof added)[number]): boolean =>
+      column.name === name && value !== null && !isSameExpression(value, columnNode(fullName))
+    if (value !== null && !rows.columns.has(name) && added.some(isRival)) rows.select(value, name)
   }
+  return { partitionKey, clustering: others.map(({ fullName }) => rows.select(columnNode(fullName))) }
+}
+
+/** Returns the value that a wrapped key holds, or null if the key comes from a stage that lacks the value. */
+function valueOfKey(key: Selectable, join: Join): Selectable | null {
+  if (key.kind !== "column") return wrappedIn(key)
+  const { side, column } = join.named(key.name)
+  const value = join.columns.find((each) => each.side === side && keyNameOf(each.column.name) === column.name)
+  return value === undefined ? null : columnNode(value.fullName)
 }
 
 /** A view's key can add only a few columns to that of its table. The equalities beyond those are tested on rows. */

@@ -12,10 +12,16 @@ const CONSTANT_KEY = "all$key"
 /** Omits the columns that the compiler made up, so the partition key is empty if it is a constant or an expression. */
 export function shownKeyOf(table: TableSchema): PrimaryKeyDefinition {
   const { view, ...shown } = shownTable(table)
+  const nameOf = ({ name, kind }: ColumnSchema): string => {
+    const held = view?.wrappedColumns?.find(({ key }) => key === name)?.column
+    // The name without its suffix may belong to another table's column, by which a read would then filter.
+    const isTaken = kind === "partition_key" && shown.columnByName.has(unwrappedName(name))
+    return held ?? (isTaken ? name : unwrappedName(name))
+  }
   const namesOf = (columns: readonly ColumnSchema[]): string[] =>
     columns
       .filter(({ name, hidden }) => hidden === null && name !== CONSTANT_KEY)
-      .map(({ name }) => view?.wrappedColumns?.find(({ key }) => key === name)?.column ?? unwrappedName(name))
+      .map(nameOf)
       .filter((name) => !name.includes("$") || view?.listed?.includes(name) === true)
   const partitionKey = namesOf(shown.partitionKey)
   return {
