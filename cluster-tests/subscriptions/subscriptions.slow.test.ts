@@ -57,7 +57,7 @@ test.each([
 ])("idle pages do not read %s, but expiry arrives: %s", async (table, query) => {
   const session = await ViewSession.start(100)
   const { cluster } = session
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT a, count(*) AS n FROM k.t WHERE a IS NOT NULL GROUP BY a")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT a, count(*) AS n FROM k.t GROUP BY a")
   await session.run("INSERT INTO k.t (p, a) VALUES (1000, 1) USING TTL 26")
   await session.run("WAIT FOR VIEW k.v")
   const { executor } = cluster.node(1)

@@ -7,6 +7,7 @@ import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
 import { columnNode, columnsIn, expressionCql, selectorOf } from "../terms/expression-tree.ts"
 import type { SelectDefinition } from "../select/run/select-definition.ts"
+import { withWrappedKeys } from "../select/wrapped-columns.ts"
 import { isDefiner } from "../../data/views/view-maintenance.ts"
 
 interface Candidate {
@@ -85,9 +86,10 @@ function candidateOf(columns: readonly ColumnSchema[]): Candidate {
 
 /** Returns the names of the columns that have one value in the whole result. */
 function fixedColumns(query: SelectStatement, { where }: SelectDefinition, table: TableSchema): Set<string> {
+  const relations = [...query.where, ...withWrappedKeys(table, query.where)]
   return new Set([
     ...[...where.fixed, ...(isWhole(table) ? table.partitionKey : [])].map(({ name }) => name),
-    ...query.where.flatMap((each) => (each.kind === "comparison" && each.operator === "=" ? [each.column] : [])),
+    ...relations.flatMap((each) => (each.kind === "comparison" && each.operator === "=" ? [each.column] : [])),
   ])
 }
 
