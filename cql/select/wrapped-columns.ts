@@ -15,8 +15,15 @@ export function withListedColumns(statement: SelectStatement, { view }: TableSch
   return { ...statement, selectors: view.listed.map((name) => selectorOf(columnNode(name), name)) }
 }
 
-/** REQUIRES: no column has two lower or two upper bounds. */
-export function withWrappedKeys(table: TableSchema, relations: readonly Relation[]): Relation[] {
+/**
+ * A caller that cannot filter rows passes `allowsNulls`, and a slice that is open at one end may then include the nulls.
+ * REQUIRES: no column has two lower or two upper bounds.
+ */
+export function withWrappedKeys(
+  table: TableSchema,
+  relations: readonly Relation[],
+  { allowsNulls = false }: { allowsNulls?: boolean } = {},
+): Relation[] {
   return (table.view?.wrappedColumns ?? []).reduce<Relation[]>(
     (all, { column, key, nullsFirst = false }) => {
       const kind = table.columnByName.get(key)?.kind
@@ -42,8 +49,9 @@ export function withWrappedKeys(table: TableSchema, relations: readonly Relation
         if (relation.kind !== "comparison") return [relation]
         const onKey = { ...relation, column: key, value: wrap(relation.value) }
         if (relation.operator === "=") return [onKey]
+        if (kind !== "clustering") return [relation]
         // A slice may reach the nulls, which the original condition then excludes.
-        return kind === "clustering" ? [onKey, relation] : [relation]
+        return allowsNulls ? [onKey] : [onKey, relation]
       })
     },
     [...relations],

@@ -112,7 +112,8 @@ function compileScope(
   const isKeyed = (each: TableSchema): boolean => each.partitionKey.every(({ name }) => isNamed(name, each))
   const isCombined = hasParts(view.view)
   const table = isCombined ? rowsTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
-  const where = compileWhere(table, withWrappedKeys(table, relations), { allowFiltering: true }, { ...context, table })
+  const onKey = withWrappedKeys(table, relations, { allowsNulls: true })
+  const where = compileWhere(table, onKey, { allowFiltering: true }, { ...context, table })
   // The partition key is all that a view's parts are sure to share.
   if (isCombined && where.clustering.length + where.filters.length + where.conditions.length > 0) {
     throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
