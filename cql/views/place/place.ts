@@ -64,7 +64,7 @@ export interface Placed {
 }
 
 const COMPUTED_KEY: Misfit =
-  "A materialized view stores a key that can replace a null in a stage: exclude the nulls in WHERE"
+  "A materialized view stores a key that can replace a null in a stage: exclude the nulls with IS NOT NULL in WHERE"
 
 /** Whether the rows of a table or subquery have to be stored before `consumer` can read them. */
 export function needsStage(input: Operator, consumer: Consumer): boolean {
