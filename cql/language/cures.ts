@@ -25,8 +25,7 @@ const NEEDS_SQL = new RegExp(
 )
 const BEFORE_VALUE = /(?:[=<>]| like| contains(?: key)?| (?:in|values) \((?: [^()]* ,)?) $/
 const TABLE = /^(create|alter) table /
-const PREVIEW =
-  "To run the query once, write PREVIEW SELECT ... WITH semantics = 'sql'. A materialized view keeps its result"
+const PREVIEW = "To run the query once, write PREVIEW SELECT instead of SELECT. A materialized view keeps its result"
 const RECENT = "Write current_timestamp() - 15m, and beside a timeuuid max_timeuuid(current_timestamp() - 15m)"
 
 export const UNIQUE_CURE =

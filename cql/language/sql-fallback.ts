@@ -17,8 +17,7 @@ import { altersByClauses } from "./parse-refresh-clauses.ts"
 export type AcceptsSql = (table: TableName | null, asQualifier?: true) => boolean
 
 const NO_JOINS =
-  "SELECT cannot have a JOIN: run the query once with PREVIEW SELECT, or store it with CREATE MATERIALIZED VIEW. " +
-  "End either WITH semantics = 'sql'"
+  "SELECT cannot have a JOIN: run the query once with PREVIEW SELECT, or store it with CREATE MATERIALIZED VIEW"
 
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {

@@ -58,7 +58,7 @@ const CQL_ADVICE: Advice = [
 const MAX_EXAMINED_LENGTH = 8192
 const PARSER_MESSAGE = /^line \d+:/
 const OPERATOR_CHARACTER = /[-+*/<>=~!@#%^&|?]/
-const PLAIN_EXAMPLE = "CREATE MATERIALIZED VIEW v AS SELECT * FROM orders WHERE paid WITH semantics = 'sql'"
+const PLAIN_EXAMPLE = "CREATE MATERIALIZED VIEW v AS SELECT * FROM orders WHERE paid"
 /** The words that other databases allow between CREATE and VIEW. */
 const VIEW_MODIFIERS = ["or", "replace", "temp", "temporary", "recursive", "force", "editionable", "materialized"]
 
@@ -168,5 +168,5 @@ export function exampleFor(message: string): string | undefined {
 }
 
 function exampleText(example: Refusal["example"]): string {
-  return `For example: CREATE MATERIALIZED VIEW v AS ${example} WITH semantics = 'sql'`
+  return `For example: CREATE MATERIALIZED VIEW v AS ${example}`
 }

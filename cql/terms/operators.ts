@@ -73,7 +73,7 @@ export function castTarget(type: TypeNode, rules: SemanticRules): TypeNode {
   if (type.kind === "list") return { kind: "list", element: castTarget(type.element, rules) }
   if (type.kind !== "native") return type
   if (type.name.startsWith("json") && rules.semantics !== "sql")
-    throw new InvalidRequestError(`A cast to ${type.name} needs a view WITH semantics = 'sql'`)
+    throw new InvalidRequestError(`A cast to ${type.name} needs an extended view or PREVIEW`)
   const name = underSql(rules, "CAST AS float", () => (type.name === "float" ? "double" : null))
   return { kind: "native", name: name ?? (type.name === "real" ? "float" : type.name) }
 }

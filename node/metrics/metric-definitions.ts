@@ -201,7 +201,7 @@ const VIEWS = {
   ),
   belvedere_view_expression_failures_total: counter(
     VIEW,
-    "Rows that this node left out of the view because an expression in its key or WHERE clause failed.",
+    "Rows on this node for which an expression in the view's key or WHERE clause failed, or that were too large to unnest.",
   ),
   belvedere_view_cpu_seconds_total: counter(
     VIEW,
