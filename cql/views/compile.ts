@@ -33,7 +33,7 @@ import { filteringJoin } from "./place/last-join.ts"
 import type { Layout } from "./place/layout.ts"
 import { type Placed, type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
-import { branchesOf } from "./place/union-branches.ts"
+import { branchesOf, hasNullableKey } from "./place/union-branches.ts"
 import { Filter } from "./plan/filter.ts"
 import { Join } from "./plan/join.ts"
 import type { Operator } from "./plan/operator.ts"
@@ -299,7 +299,14 @@ class Compilation implements Sources, Stages {
     spendWork(WORK.view)
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
-    if (plan instanceof Union) return emitUnion(branchesOf(plan, this.store, this.expansions), key, target())
+    if (plan instanceof Union) {
+      const branches = branchesOf(plan, this.store, this.expansions)
+      if (!hasNullableKey(branches, key)) return emitUnion(branches, key, target())
+      // Only a SELECT can wrap its key.
+      const rows = unstoredUnion(branches, this.#innerTarget())
+      const outputs = plan.names.map((name) => ({ name, node: columnNode(name) }))
+      return this.#emit(new Project(new Filter(rows, []), outputs), key, isStage)
+    }
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project ? withNullRows(plan, key, this) : { plan, key }
     const placed = place(keyed.plan, keyed.key, this, isStage)

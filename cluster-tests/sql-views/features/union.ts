@@ -56,26 +56,21 @@ export const FEATURE: Feature = {
 
 function draw(random: Random, name: string): View[] {
   const added = shuffled(random, ["owner", "price"]).slice(0, random.below(3))
-  // The PRIMARY KEY of a union cannot hold a null.
-  const branches = Array.from({ length: 2 + random.below(3) }, (_, at) => drawBranch(random, at, added))
+  const branches = Array.from({ length: 2 + random.below(3) }, (_, at) => drawBranch(random, at))
   const query = branches.join(" UNION ALL ")
   if (oneIn(random, 4)) return [drawOuter(random, name, `(${query})`)]
   const union = keyed(random, name, query, added)
   return oneIn(random, 2) ? [union] : [union, drawOuter(random, `${name}_outer`, name)]
 }
 
-export function drawBranch(random: Random, index: number, notNull: readonly string[] = []): string {
+export function drawBranch(random: Random, index: number): string {
   const source = pick(random, SOURCES)
   // A column that is NULL in all branches would be text.
   const choices = { ...source, value: source.value.filter((each) => index > 0 || each !== "NULL") }
   const drawn = (["owner", "value", "label", "price"] as const).map(
     (column) => `${pick(random, choices[column])} AS ${column}`,
   )
-  const conditions = [
-    ...(oneIn(random, 2) ? [] : [pick(random, source.where)]),
-    ...notNull.map((column) => `${column} IS NOT NULL`),
-  ]
-  const where = conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`
+  const where = oneIn(random, 2) ? "" : ` WHERE ${pick(random, source.where)}`
   return `SELECT ${source.part} AS part, id, '${"cadb"[index]}' AS kind, ${drawn.join(", ")} FROM ${source.table}${where}`
 }
 

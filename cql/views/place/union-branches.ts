@@ -18,6 +18,9 @@ import { directParts, freeze } from "../../values/types.ts"
 import { isConstant, passedOn } from "../bind/select.ts"
 import type { Expansions } from "../limits.ts"
 import { Aggregate } from "../plan/aggregate.ts"
+import { conditionOf } from "../../language/conditions.ts"
+import type { Key } from "../bind/key.ts"
+import { canBeNull } from "../plan/nullable-keys.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import { isNullableElement } from "../plan/nullable-keys.ts"
@@ -65,6 +68,17 @@ export function branchesOf({ inputs }: Union, store: Store, expansions: Expansio
     const where = relationsIn(filterOf(block), [])
     return { source, where, from: source.table, key: keyOfTable(source), selected }
   })
+}
+
+/** Whether a branch can leave a column of the written key null. */
+export function hasNullableKey(branches: readonly Branch[], { primaryKey }: Key): boolean {
+  const names = [...(branches[0] as Branch).selected.keys()]
+  return [...primaryKey.partitionKey, ...primaryKey.clustering].some((name) =>
+    branches.some(({ source, where, selected }) => {
+      const node = [...selected.values()][names.indexOf(name)]
+      return node !== undefined && canBeNull(node, Filter.of(source, where.map(conditionOf)))
+    }),
+  )
 }
 
 /** A branch is one view of one table. Anything else is stored first. */
