@@ -15,7 +15,7 @@ import { createView } from "../schema/view.ts"
 import { withFields } from "../views/draft.ts"
 import { lookupOf, storedParts, versionOf } from "../views/stored/dependencies.ts"
 import { MAINTENANCE_OPTIONS } from "../views/stored/maintenance.ts"
-import { LISTED_COLUMNS, listedColumnsText } from "../views/stored/listed-columns.ts"
+import { LISTED_COLUMNS, listedColumnsText, listedNamesOf } from "../views/stored/listed-columns.ts"
 import { needsTranslation } from "../views/stored/outdated-views.ts"
 import { translation } from "../views/translate/translate.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
@@ -31,16 +31,39 @@ export function withRecreated(
   keyspace: KeyspaceDescriptor,
   context: DdlContext,
 ): SchemaDescriptor {
+  const stored = viewQueryText(resolveTable(view), lookupOf(keyspace), INDENT)
+  const listed = listedNamesOf(view)
+  const create = (query: string, columns?: readonly string[]): SchemaDescriptor =>
+    withCompiled(descriptor, view, keyspace, context, { stored, query, columns })
+  if (!needsTranslation(keyspace, view)) return create(stored, view.view?.hasListedColumns && listed)
+  const query = translation(stored, view, keyspace)
+  const plain = unlessInvalid(() => create(query))
+  const isSame = plain !== null && listedColumnsText(listedNamesOf(viewIn(plain, view))) === listedColumnsText(listed)
+  return isSame ? plain : create(query, listed)
+}
+
+interface Definition {
+  /** The query that DESCRIBE prints, and the one to compile in its place. */
+  readonly stored: string
+  readonly query: string
+  /** The option `listed_columns`. */
+  readonly columns: readonly string[] | undefined
+}
+
+function withCompiled(
+  descriptor: SchemaDescriptor,
+  view: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  context: DdlContext,
+  { stored, query, columns }: Definition,
+): SchemaDescriptor {
   const schema = resolvedFor(descriptor, keyspace.name, context)
   const [table, byId] = [resolveTable(view), lookupOf(keyspace)]
-  const stored = viewQueryText(table, byId, INDENT)
-  const { query, listed } = needsTranslation(keyspace, view) ? translation(stored, view, keyspace) : { query: stored }
   const text = createViewText(table, byId, false).replace(stored, () =>
     withSameBindings(table, query, context.schema, schema),
   )
   const described = parseStored(text) as CreateViewStatement
   const options = described.properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
-  const columns = view.view?.hasListedColumns === true ? view.view.listed : listed
   const properties = [
     ...(table.semantics === "sql" || needsTranslation(keyspace, view) ? [option("semantics", "sql")] : []),
     ...(columns === undefined ? [] : [option(LISTED_COLUMNS, listedColumnsText(columns))]),

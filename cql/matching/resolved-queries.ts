@@ -83,7 +83,7 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   const query =
     view.semantics === "sql"
       ? stored
-      : translation(stored, view.descriptor, descriptorOf(schema.keyspaces.get(view.keyspace) as KeyspaceSchema)).query
+      : translation(stored, view.descriptor, descriptorOf(schema.keyspaces.get(view.keyspace) as KeyspaceSchema))
   const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${query}`
   const statement = parseStored(text) as CreateViewStatement
   const select = withoutLimit(resolvedQuery(statement, view, schema))

@@ -66,7 +66,7 @@ function meaningOf(
   const stored = findKeyspace(descriptor, keyspace) as KeyspaceDescriptor
   const tables = withNamesFreed(stored, [owner])
   try {
-    const query = view?.semantics === "sql" ? queryText : translation(queryText, owner, stored).query
+    const query = view?.semantics === "sql" ? queryText : translation(queryText, owner, stored)
     const text = `CREATE MATERIALIZED VIEW ${quoteIdentifier(name)}${columnListText(view)} AS ${query} WITH semantics = 'sql'`
     const statement = parseStatement(text, () => true)
     const create = createView(statement as CreateViewStatement, keyspace, { ...functions, hasViewExtensions: true })

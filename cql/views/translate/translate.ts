@@ -20,39 +20,22 @@ import { SqlQuery } from "./sql-query.ts"
 export const AS_WRITTEN = "_as_written"
 const SEPARATOR = "\n    "
 
-export interface Translation {
-  /** What follows AS, without the options. */
-  readonly query: string
-  /** The option `listed_columns`, if the select list differs from the columns of the stored view. */
-  readonly listed?: readonly string[]
-}
-
-/** `text` is what DESCRIBE prints after AS for `view`, which is one of `keyspace`. Throws RequestError. */
-export function translation(text: string, view: TableDescriptor, keyspace: KeyspaceDescriptor): Translation {
+/**
+ * `text` is what DESCRIBE prints after AS for `view`, which is one of `keyspace`. The select list of the result can differ from
+ * the view's `SELECT *`, which the option `listed_columns` then has to name. Throws RequestError.
+ */
+export function translation(text: string, view: TableDescriptor, keyspace: KeyspaceDescriptor): string {
   const statement = parseStored(`CREATE MATERIALIZED VIEW v AS ${text}`) as CreateViewStatement
   const { columnNames = [], queryText: usersText, maintenance, fills } = view.view ?? {}
   const written = statement.query
   const use = { key: keyOf(statement, columnNames), columnNames, isOutermost: true }
   const { query, columns } = new SqlQuery(view, keyspace, leavesOutNulls(written)).query(written, [], use)
   const names = columns.filter(({ isUnlisted }) => isUnlisted !== true).map(({ name }, at) => columnNames[at] ?? name)
-  const listed = listedNamesOf(view)
-  const result =
-    maintenance?.rewritesQueries === true && fills === undefined
-      ? withWrittenColumns({ query, names }, written)
-      : usersText === undefined
-        ? inOrder({ query, names }, listed)
-        : { query, names }
+  const isMatched = maintenance?.rewritesQueries === true && fills === undefined
+  const ordered = usersText === undefined && !isMatched ? inOrder(query, names, listedNamesOf(view)) : query
   const { start, end } = spanOf(written) as Span
-  const parts = [queryText(result.query, SEPARATOR), statement.queryText.slice(end - start).trim()]
-  // A view that only rekeys a table has its columns in a table's order, and goes on gaining those that the table gains.
-  const followsTable = usersText === undefined && view.view?.includeAllColumns === true
-  const isListed = followsTable || JSON.stringify(result.names) === JSON.stringify(listed)
-  return { query: parts.filter(Boolean).join(SEPARATOR), ...(!isListed && { listed }) }
-}
-
-interface Named {
-  readonly query: ViewQuery
-  readonly names: readonly string[]
+  const clauses = queryText(isMatched ? withWrittenColumns(query, names, written) : ordered, SEPARATOR)
+  return [clauses, statement.queryText.slice(end - start).trim()].filter(Boolean).join(SEPARATOR)
 }
 
 function keyOf(
@@ -67,29 +50,25 @@ function keyOf(
 }
 
 /** Sorts the select list. REQUIRES: the text was printed from a descriptor, so that no selector refers to another. */
-function inOrder({ query, names }: Named, listed: readonly string[]): Named {
+function inOrder(query: ViewQuery, names: readonly string[], listed: readonly string[]): ViewQuery {
   const selects = ("branches" in query ? query.branches : [query]) as readonly SelectQuery[]
   const hasPositions = ({ groupBy }: SelectQuery): boolean => groupBy.some(({ kind }) => kind === "constant")
-  if (selects.some((each) => starsOf(each).length > 0 || hasPositions(each))) return { query, names }
+  if (selects.some((each) => starsOf(each).length > 0 || hasPositions(each))) return query
   const order = names.toSorted((a, b) => listed.indexOf(a) - listed.indexOf(b))
   const branches = selects.map((each) => ({
     ...each,
     selectors: order.map((name) => each.selectors[names.indexOf(name)] as Selector),
   }))
-  return { query: "branches" in query ? { ...query, branches } : (branches[0] as SelectQuery), names: order }
+  return "branches" in query ? { ...query, branches } : (branches[0] as SelectQuery)
 }
 
 /** Query rewrite finds an expression only as it was written, so the view selects that too. */
-function withWrittenColumns({ query, names }: Named, written: ViewQuery): Named {
-  if (!("from" in query && "from" in written) || query.isDistinct === true || starsOf(written).length > 0)
-    return { query, names }
+function withWrittenColumns(query: ViewQuery, names: readonly string[], written: ViewQuery): ViewQuery {
+  if (!("from" in query && "from" in written) || query.isDistinct === true || starsOf(written).length > 0) return query
   const added = selectorsOf(written).flatMap(({ selectable }, at) => {
     const isChanged = nodeText(selectable) !== nodeText((query.selectors[at] as Selector).selectable)
     const isGroupTerm = query.groupBy.length > 0 && !hasAggregate(selectable)
     return isChanged && !isGroupTerm ? { selectable, alias: names[at] + AS_WRITTEN, text: "" } : []
   })
-  return {
-    query: { ...query, selectors: [...query.selectors, ...added] },
-    names: [...names, ...added.map(({ alias }) => alias)],
-  }
+  return { ...query, selectors: [...query.selectors, ...added] }
 }
