@@ -1,4 +1,4 @@
-// A view under 'sql' that only selects, filters and rekeys follows its table, and drivers see the key that a view declares.
+// An extended view that only selects, filters and rekeys follows its table, and drivers see the key that a view declares.
 import { expect, test } from "vitest"
 import { ViewSession } from "../simulated/view-session.ts"
 
@@ -37,6 +37,7 @@ test.for([
   [`SELECT * FROM k.t WHERE ${KEYED} PRIMARY KEY (a, p)`, "", "a id b c"],
   [`SELECT * FROM k.t WHERE ${KEYED} PRIMARY KEY (a, p)`, " AND synchronous_updates = true", "a id b c"],
   ["SELECT * FROM k.t x WHERE x.a > 0 AND (p = 2 OR b IS NULL) PRIMARY KEY (a, p)", "", "a id b c"],
+  ["SELECT * FROM k.t WHERE a > 0", "", "id a b c"],
   ["SELECT b, p, a FROM k.t WHERE a > 0 AND b != 1 PRIMARY KEY (a, p)", "", "b id a"],
 ] as const)("follows ALTER TABLE, and its export loads: %s%s", async ([query, options, names]) => {
   const session = await withView(query, options)

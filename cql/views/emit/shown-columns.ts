@@ -25,15 +25,15 @@ import { scanOf } from "../plan/selection.ts"
 export type WrappedColumns = NonNullable<ViewDescriptor["wrappedColumns"]>
 
 /**
- * Whether an extended view only selects columns of one table, filters its rows and gives them a PRIMARY KEY. Its
- * descriptor is then its whole definition, so that it follows ALTER TABLE as a Cassandra-style view does. With `*`, it
- * also has that view's order of columns.
+ * Whether an extended view only selects columns of one table, filters its rows and gives them a PRIMARY KEY, which `*` may
+ * omit. Its descriptor is then its whole definition, so that it follows ALTER TABLE as a Cassandra-style view does. With `*`,
+ * it also has that view's order of columns.
  */
 export function onlyRekeys(statement: CreateViewStatement, { view }: TableDescriptor): boolean {
   const { query, columnNames } = statement
   const { written, join, groups, ranking } = view as ViewDescriptor
-  if (!isGiven(statement) || !("from" in query) || query.from?.form !== "table") return false
-  if (starsOf(query).length > 0 && query.selectors.length > 1) return false
+  if (!("from" in query) || query.from?.form !== "table") return false
+  if (starsOf(query).length > 0 ? query.selectors.length > 1 : !isGiven(statement)) return false
   return (written ?? join ?? groups ?? ranking ?? columnNames ?? query.orderBy) === undefined
 }
 
