@@ -8,33 +8,19 @@ import { contentsOf } from "./archive-contents.ts"
 import { install, startTogether } from "./open-archive.ts"
 import { nodesOf, storedDataOf } from "./stored-data.ts"
 
-const rebuilt = (...names: string[]) => Object.fromEntries(names.map((name) => [name, "rebuilt"]))
-
-/** For each archive, the views that do not take their new descriptor in place, and what becomes of them. */
-const OUTCOMES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "2aff1fc-views": {
-    ...rebuilt("tagged", "sent", "sent_ids", "later", "per_price", "per_lot", "matched"),
-    sent_per_shop: "awaitsRefresh",
-  },
-  "2aff1fc-shapes": {},
-  "level4-views": {},
-  "94ba2146-shapes": {},
-  "2a2e6b22-shapes": rebuilt(
-    "null_groups",
-    "null_ranking",
-    "sql_join_groups",
-    "full_join",
-    "cross_join",
-    "unsold",
-    "either",
-    "on_window",
-  ),
-  "e67343f4-shapes": rebuilt("bare_key"),
-  "d7e03db3-shapes": {},
-  "d7e03db3-maintained": {},
-  "ad4e9042-shapes": {},
-  "ad4e9042-filled": {},
-  "e9f755d5-shapes": {},
+/** For each archive, how many outdated views take their new descriptor in place, are rebuilt, or wait for a refresh. */
+const OUTCOMES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  "2aff1fc-views": { rebuilt: 8, awaitsRefresh: 1 },
+  "2aff1fc-shapes": { rebuilt: 11 },
+  "level4-views": { inPlace: 1, rebuilt: 9 },
+  "94ba2146-shapes": { inPlace: 5, rebuilt: 39 },
+  "2a2e6b22-shapes": { inPlace: 8, rebuilt: 53 },
+  "e67343f4-shapes": { inPlace: 12, rebuilt: 55 },
+  "d7e03db3-shapes": { inPlace: 13, rebuilt: 58 },
+  "d7e03db3-maintained": { rebuilt: 2 },
+  "ad4e9042-shapes": { inPlace: 13, rebuilt: 60 },
+  "ad4e9042-filled": { rebuilt: 2 },
+  "e9f755d5-shapes": { inPlace: 14, rebuilt: 61 },
 }
 
 test.for(Object.keys(OUTCOMES))("the views of %s keep their names and types", async (archive) => {
@@ -50,12 +36,13 @@ test.for(Object.keys(OUTCOMES))("the views of %s keep their names and types", as
   begin()
   await cluster.sleep(60_000)
 
-  const outcomes = stored.flatMap((old) => {
+  const outcomes = stored.map((old) => {
     const view = cluster.table("ks", old.name).descriptor
     expect(typesOf(view), old.name).toEqual(typesOf(old))
     expect(view.options, old.name).toEqual(old.options)
     const state = view.recompilation?.refusal ?? planStateOf(keyspace(), view, RELEASE)
-    return state !== "current" ? [[old.name, state]] : view.id === old.id ? [] : [[old.name, "rebuilt"]]
+    return state !== "current" ? state : view.id === old.id ? "inPlace" : "rebuilt"
   })
-  expect(Object.fromEntries(outcomes)).toEqual(OUTCOMES[archive])
+  const counts = [...Map.groupBy(outcomes, (outcome) => outcome)].map(([outcome, all]) => [outcome, all.length])
+  expect(Object.fromEntries(counts)).toEqual(OUTCOMES[archive])
 })

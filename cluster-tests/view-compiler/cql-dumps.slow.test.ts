@@ -3,7 +3,6 @@
 import { expect, test } from "vitest"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import { RequestError, orRefusal } from "../../cql/errors.ts"
-import { everyNth } from "../tiers/sample.ts"
 import { type CqlView, readCqlViews, schemaOf } from "./cql-views.ts"
 import { newSandbox } from "./outcome.ts"
 import { namedViewsOf } from "./sample-schema.ts"
@@ -25,5 +24,5 @@ function refusalOf(view: CqlView): string | null {
 }
 
 test("a dump of release 0.8.0 loads", () => {
-  expect(everyNth(views, 40).flatMap((view) => refusalOf(view) ?? [])).toEqual([])
+  expect(views.filter((_, at) => at % 30 === 0).flatMap((view) => refusalOf(view) ?? [])).toEqual([])
 })

@@ -37,6 +37,7 @@ test.for([
   [`SELECT * FROM k.t WHERE ${KEYED} PRIMARY KEY (a, p)`, "", "a id b c"],
   [`SELECT * FROM k.t WHERE ${KEYED} PRIMARY KEY (a, p)`, " AND synchronous_updates = true", "a id b c"],
   ["SELECT * FROM k.t x WHERE x.a > 0 AND (p = 2 OR b IS NULL) PRIMARY KEY (a, p)", "", "a id b c"],
+  [`SELECT * FROM k.t WHERE ${KEYED} AND a + b > 0 PRIMARY KEY (a, p)`, "", "a id b c"],
   ["SELECT * FROM k.t WHERE a > 0", "", "id a b c"],
   ["SELECT b, p, a FROM k.t WHERE a > 0 AND b != 1 PRIMARY KEY (a, p)", "", "b id a"],
 ] as const)("follows ALTER TABLE, and its export loads: %s%s", async ([query, options, names]) => {
@@ -57,7 +58,6 @@ test.for([
 test.for([
   "SELECT * FROM k.t PRIMARY KEY (a, p)",
   `SELECT * FROM k.t WHERE ${KEYED} AND b IS NOT NULL PRIMARY KEY (a, p)`,
-  `SELECT * FROM k.t WHERE ${KEYED} AND a + b > 0 PRIMARY KEY (a, p)`,
 ])("an export that could have other rows does not load: %s", async (query) => {
   expect(await exported(await withView(query))).toContain("INCOMPLETE")
 })

@@ -89,10 +89,11 @@ export function withSameRows(keyspace: KeyspaceDescriptor, stored: Version, comp
   return isSame ? pairs.map(([old, next]) => adopted(old, next)) : null
 }
 
-/** Whether the stored keys or filters took an empty value for a value, where the new ones take it for null. */
-function keysEmptyValues({ view }: TableDescriptor, next: TableDescriptor): boolean {
-  const context = next.columns.filter(({ hidden }) => hidden === "context")
-  return view?.nullsEmptyValues !== true && context.some((column) => isNullIfEmpty(next.view, column))
+/** Whether an empty value in a key or a filter is null under only one of the plans. */
+function keysEmptyValues(old: TableDescriptor, next: TableDescriptor): boolean {
+  return next.columns.some(
+    (column) => column.hidden === "context" && isNullIfEmpty(old.view, column) !== isNullIfEmpty(next.view, column),
+  )
 }
 
 function callsCorrected(layout: string, { featureLevel = 0 }: TableDescriptor): boolean {

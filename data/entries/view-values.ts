@@ -7,7 +7,7 @@ import type { Cell, Deletion, Row } from "../rows/row.ts"
 import { MISSING_VALUE, decodeClustering } from "../rows/row-format.ts"
 import type { ColumnId, ComputedColumn, TableSchema } from "../schema/schema.ts"
 import { keyFormOf } from "../types/key-form.ts"
-import { FIRST_COMPUTED_ID, type ViewShape } from "./view-shape.ts"
+import { FIRST_COMPUTED_ID, type ViewShape, isElement } from "./view-shape.ts"
 import { isNullIfEmpty } from "../views/empty-values.ts"
 
 // One write needs the same row's key for each view and each entry, so the last result is cached.
@@ -46,7 +46,8 @@ export function columnValue(
     const index = primaryKeyIndex(base, column)
     const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
     // Rows of compact tables may lack a clustering value.
-    return value === MISSING_VALUE || (value?.length === 0 && isNullIfEmpty(shape, base.columnById[column]))
+    return value === MISSING_VALUE ||
+      (value?.length === 0 && !isElement(column) && isNullIfEmpty(shape, base.columnById[column]))
       ? null
       : value
   }

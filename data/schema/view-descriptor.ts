@@ -49,7 +49,7 @@ export interface ViewDescriptor extends Revision {
   readonly includeAllColumns: boolean
   /** Set on a view that follows PostgreSQL, and on all its hidden views and parts. Otherwise it follows CQL. */
   readonly semantics?: "sql"
-  /** Set on the same views from release 0.9.0 on (data/views/empty-values.ts). */
+  /** Set on the same views from release 0.9.0 on (data/views/empty-values.ts), unless they are `standsInForTable`. */
   readonly nullsEmptyValues?: true
   /** If absent, every write updates the view, and is acknowledged without waiting for that update. */
   readonly maintenance?: ViewMaintenance

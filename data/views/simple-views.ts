@@ -1,6 +1,11 @@
 import type { TableDescriptor, ViewDescriptor } from "../schema/schema.ts"
 import { conditionColumn, wrappedColumnOf } from "../entries/view-shape.ts"
 
+/** Whether queries on the view's table can be looked up in it. It must then have the table's values, also the empty ones. */
+export function standsInForTable(table: TableDescriptor): boolean {
+  return table.view?.maintenance?.rewritesQueries === true && isSimpleView(table)
+}
+
 /**
  * Whether the view only filters, rekeys or groups one table by its columns. Query rewrite can then tell from the view's
  * key and filters which rows it has (cql/rewrite/query-rewrite.ts).

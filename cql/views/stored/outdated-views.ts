@@ -2,6 +2,7 @@
 // outdated while its descriptor comes from an earlier release (cql/lifecycle/recompile-view.ts).
 import { isHidden, ownerOf } from "../../../data/schema/logical-schema.ts"
 import type { KeyspaceDescriptor, TableDescriptor } from "../../../data/schema/schema.ts"
+import { standsInForTable } from "../../../data/views/simple-views.ts"
 import { inDependencyOrder } from "../../../data/views/stages.ts"
 import { isImmediate, maintenanceOf } from "../../../data/views/view-maintenance.ts"
 import { lookupOf, tableWithId, withSources } from "./dependencies.ts"
@@ -64,5 +65,7 @@ export function needsTranslation(keyspace: KeyspaceDescriptor, view: TableDescri
 
 function isCurrent(keyspace: KeyspaceDescriptor, view: TableDescriptor, release: number): boolean {
   if (view.view?.semantics !== "sql") return !needsTranslation(keyspace, view)
+  // ALTER has turned on query_rewrite.
+  if (view.view.nullsEmptyValues === true && standsInForTable(view)) return false
   return (view.featureLevel ?? 0) >= release && view.hasEarlierPlan !== true
 }

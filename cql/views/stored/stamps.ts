@@ -6,11 +6,13 @@ import { parseStatement } from "../../language/parse.ts"
 import { isCassandraView, isInKey } from "../plan/cassandra-views.ts"
 import type { KeyspaceDescriptor, TableDescriptor, TableId, ViewDescriptor } from "../../../data/schema/schema.ts"
 import type { FunctionContext } from "../../functions/context.ts"
+import { isHidden } from "../../../data/schema/logical-schema.ts"
+import { standsInForTable } from "../../../data/views/simple-views.ts"
 import { hasCurrentPlan } from "../../../data/views/view-semantics.ts"
 
 /**
  * Records the compiler's release in the tables that it has added, whose ids begin at `firstId`. `origin` is the view
- * that they copy or index, whose rows they must keep.
+ * that they copy or index, whose rows and empty values they must keep.
  */
 export function withStamps(
   keyspace: KeyspaceDescriptor,
@@ -20,10 +22,15 @@ export function withStamps(
 ): KeyspaceDescriptor {
   if (featureLevel === undefined) return keyspace
   const plan = origin === undefined || hasCurrentPlan(origin) ? {} : { hasEarlierPlan: true as const }
-  return {
-    ...keyspace,
-    tables: keyspace.tables.map((each) => (each.id < firstId ? each : { ...each, featureLevel, ...plan })),
+  const keepsEmptyValues =
+    origin === undefined
+      ? keyspace.tables.some((each) => each.id >= firstId && !isHidden(each) && standsInForTable(each))
+      : origin.view?.nullsEmptyValues !== true
+  const stamped = (table: TableDescriptor): TableDescriptor => {
+    const { nullsEmptyValues: _, ...view } = table.view ?? {}
+    return { ...table, featureLevel, ...plan, ...(keepsEmptyValues && table.view && { view: view as ViewDescriptor }) }
   }
+  return { ...keyspace, tables: keyspace.tables.map((each) => (each.id < firstId ? each : stamped(each))) }
 }
 
 /**

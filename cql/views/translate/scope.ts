@@ -1,4 +1,5 @@
 // The columns that a SELECT of a stored 'cql' view can name, with what is known of them.
+import { memoized } from "../../../data/schema/schema-changes.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { Facts } from "./expression-types.ts"
 
@@ -15,14 +16,17 @@ export interface Column extends Facts {
 /** The columns of each enclosing FROM, with the innermost first. */
 export type Scope = readonly (readonly Column[])[]
 
+const columnsByName = memoized((scope: Scope) => Map.groupBy(scope.flat(), ({ name }) => name))
+const tablesOf = memoized((scope: Scope) => new Set(scope.flat().map(({ table }) => table)))
+
 /** Returns the column that `a` or `t.a` names, and undefined for any other node. */
 export function columnOf(node: Selectable, scope: Scope): Column | undefined {
-  const columns = scope.flat()
-  const isNamed = ({ name, table }: Column): boolean =>
+  if (node.kind !== "column" && !isQualified(node, scope)) return undefined
+  const columns =
     node.kind === "column"
-      ? name === node.name
-      : isQualified(node, scope) && name === node.field && table === node.operand.name
-  return columns.find((each) => isNamed(each) && each.isUnlisted !== true) ?? columns.find(isNamed)
+      ? (columnsByName(scope).get(node.name) ?? [])
+      : (columnsByName(scope).get(node.field) ?? []).filter(({ table }) => table === node.operand.name)
+  return columns.find(({ isUnlisted }) => isUnlisted !== true) ?? columns[0]
 }
 
 /** Whether the node is `t.a`, rather than the field of a value. */
@@ -31,8 +35,8 @@ export function isQualified(
   scope: Scope,
 ): node is Selectable & { kind: "field"; operand: { kind: "column" } } {
   if (node.kind !== "field" || node.operand.kind !== "column") return false
-  const [columns, qualifier] = [scope.flat(), node.operand.name]
-  const isField = ({ name, type }: Column): boolean =>
-    name === qualifier && type?.kind === "udt" && type.fields.some((each) => each.name === node.field)
-  return columns.some(({ table }) => table === qualifier) && !columns.some(isField)
+  const qualifier = node.operand.name
+  const hasField = ({ type }: Column): boolean =>
+    type?.kind === "udt" && type.fields.some(({ name }) => name === node.field)
+  return tablesOf(scope).has(qualifier) && columnsByName(scope).get(qualifier)?.some(hasField) !== true
 }

@@ -40,7 +40,7 @@ const ROWS = [
     "true",
   ],
   ["-7", "0", "-3", "5", "-2.5", "-0.5", "-2.75", "'ab'", "'1999-12-31'", "'2024-06-30 23:59:59.5+0000'", "false"],
-  ["1", "null", "null", "1", "3.0", "4.0", "0.25", "'12'", "null", "null", "null"],
+  ["1", "null", "null", "1", "3.0", "0.1", "0.25", "'12'", "null", "null", "null"],
 ]
 const sandbox = new SchemaSandbox()
 sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -82,7 +82,9 @@ function resultsOf(node: Selectable, semantics: ViewSemantics): unknown[] {
 
 /** Results that differ only in the scale of a decimal, or in the sign of a zero, are compared by value. */
 const EXPRESSIONS = `
-  i / j; i % j; b / j; i / (j + 0) + 1; i + s; s + 1; s * 2; s / s; -i; abs(i); mod(i, 2); i * 1.5; x * 1.5;
+  i / j; i % j; b / j; i / (j + 0) + 1; i + s; s + 1; s * 2; s / s; -i; abs(i); mod(i, 2); mod(i, j); div(b, j);
+  f = 0.1; f IN (0.1, 0.3); f * 2 <= 0.2; nullif(f, 0.1); 0.1 < f; f::decimal; b::double::decimal;
+  i * 1.5; x * 1.5;
   f * 2; f + i; f + b; d * 1.5; d + i; d % 2; d * 2; 1 - d; 1.5; i + 1 / 2; x / 2; d > 1 / 2; d < 1 / 2;
   x < 5 / 2; i > 1.5; f = 1.5; coalesce(i, 1.5); coalesce(f, i); greatest(i, f);
   CASE WHEN ok THEN 1.5 ELSE i END; CASE WHEN ok THEN 1.5 ELSE 2 END; nullif(i, 7); least(i, 1.5);
@@ -108,7 +110,7 @@ test.each([
   ["t LIKE t", "t LIKE t ESCAPE ''"],
   ["sum(i)", "coalesce(CAST(sum(i) AS int), 0)"],
   ["avg(i)", "coalesce(CAST(trunc(avg(i)) AS int), 0)"],
-  ["sum(i) > 10", "sum(i) > 10"],
+  ["sum(i) > 10", "coalesce(CAST(sum(i) AS int), 0) > 10"],
 ])("%s becomes %s", (text, sql) => {
   expect(translated(text)).toBe(sql)
 })

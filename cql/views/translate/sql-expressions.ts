@@ -24,7 +24,10 @@ export function inSql(written: Selectable, types: ExpressionTypes, hasRows: bool
   return castTo(node, type, types)
 }
 
-/** Whether the operand is a sum that the test rejects both as 0 and as null. It then needs no cast either. */
+/**
+ * Whether the operand is a sum that the test rejects both as 0 and as null. It then needs no cast either. REQUIRES: false and
+ * null mean the same for the test, as in a condition of HAVING.
+ */
 export function needsNoZero(test: Selectable, operand: Selectable): boolean {
   if (test.kind !== "sql" || operand !== test.operands[0] || !isCallOf(operand, "sum")) return false
   const [, bound] = test.operands
@@ -49,6 +52,7 @@ function withTypedLiterals(node: Selectable, types: ExpressionTypes): Selectable
   const [inCql, sql] = [types.typeOf(node, "cql"), types.typeOf(node, "sql")]
   const changesType = inCql !== null && sql !== null && typeName(inCql) !== typeName(sql) && hasFraction(inCql)
   const isExact = node.kind === "arithmetic" && beside !== null && typeName(beside) === "decimal"
+  const isFloat = beside !== null && typeName(beside) === "float"
   return replaceNodes(node, (each) => {
     if (each === node) return null
     const bare = withoutParentheses(each)
@@ -56,6 +60,8 @@ function withTypedLiterals(node: Selectable, types: ExpressionTypes): Selectable
     // CQL gave an integer one digit after the point, and so the scale of the result.
     if (bare.kind === "constant" && bare.type === "integer" && isExact)
       return { ...bare, type: "float", text: `${bare.text}.0` }
+    // SQL would compare the float with a double.
+    if (bare.kind === "constant" && bare.type === "float" && isFloat) return asOperand(hinted(bare, beside))
     if (bare.kind === "constant") return changesType && bare.type === "float" ? asOperand(hinted(bare, inCql)) : each
     if (bare.kind !== "arithmetic" || beside === null || !hasFraction(beside) || node.kind !== "sql") return each
     return replaceNodes(each, (part) => (part.kind === "constant" ? asOperand(hinted(part, beside)) : null))
@@ -63,12 +69,10 @@ function withTypedLiterals(node: Selectable, types: ExpressionTypes): Selectable
 }
 
 function withSameValues(node: Selectable, type: CqlType, types: ExpressionTypes, hasRows: boolean): Selectable {
-  if (node.kind === "arithmetic" && ["/", "%"].includes(node.operator) && !isLiteral(node.right)) {
-    const divisor = types.factsOf(node.right)
-    if (divisor.type === null || numericName(divisor.type) === null) return node
-    const right = callNode("nullif", [withoutParentheses(node.right), ZERO])
-    return { ...node, right: types.note(right, { ...divisor, isNullable: true }) }
-  }
+  if (node.kind === "arithmetic" && ["/", "%"].includes(node.operator))
+    return { ...node, right: nullIfZero(node.right, types) }
+  if (isCallOf(node, "mod", "div"))
+    return { ...node, arguments: node.arguments.map((each, at) => (at === 0 ? each : nullIfZero(each, types))) }
   if (node.kind === "sql" && ["like", "ilike"].includes(node.operator) && node.operands.length === 2) {
     const pattern = withoutParentheses(node.operands[1] as Selectable)
     const noEscape: Selectable = { kind: "constant", type: "string", text: "" }
@@ -77,6 +81,8 @@ function withSameValues(node: Selectable, type: CqlType, types: ExpressionTypes,
   }
   if (node.kind === "cast" && node.type.kind === "native" && numericName(type) !== null) {
     const from = types.factsOf(node.operand).type
+    // SQL keeps only 6 or 15 digits.
+    if (typeName(type) === "decimal" && types.differs(node)) return inherit({ node, semantics: "cql" }, "sql")
     const operand = isWhole(type) && from !== null && hasFraction(from) ? truncated(node.operand) : node.operand
     return { ...node, operand, type: node.type.name === "float" ? { kind: "native", name: "real" } : node.type }
   }
@@ -120,6 +126,12 @@ function withSameResult(call: Call, type: CqlType, types: ExpressionTypes, hasRo
   if (name === "round" && typeName(from) !== "decimal")
     return callNode("floor", [{ kind: "arithmetic", operator: "+", left: asOperand(argument), right: HALF }])
   return name === "log" ? named("ln") : null
+}
+
+function nullIfZero(divisor: Selectable, types: ExpressionTypes): Selectable {
+  const { type } = types.factsOf(divisor)
+  if (isLiteral(divisor) || type === null || numericName(type) === null) return divisor
+  return types.note(callNode("nullif", [withoutParentheses(divisor), ZERO]), { type, isNullable: true })
 }
 
 function operandsOf(node: Selectable): readonly Selectable[] {

@@ -6,7 +6,7 @@ import type { SelectQuery, Star, ViewQuery } from "../../language/ast-view-query
 import { TRUE_NODE, conditionOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { joinsOf, selectorsOf, starsOf } from "../../language/query-tree.ts"
 import { hasAggregate } from "../../select/run/select-having.ts"
-import { asOperand, columnNode, replaceNodes } from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
 import { usesWindow } from "../plan/window.ts"
 import { isAggregateCall, isCallOf } from "../query/query.ts"
@@ -53,6 +53,8 @@ export class SqlSelect {
   readonly #names: SelectNames
   /** The conditions that all rows meet. */
   #conditions: readonly Selectable[] = []
+  /** The conjuncts of HAVING. */
+  readonly #groupTests = new Set<Selectable>()
 
   constructor(query: SelectQuery, scope: Scope, definition: Definition) {
     this.#query = query
@@ -66,7 +68,7 @@ export class SqlSelect {
     const { distinctOn, qualify, limit } = query
     const inner = joinsOf(query).flatMap(({ joinType, on }) => (joinType === "inner" && on !== undefined ? on : []))
     const where = query.where.map((each) => this.expression(conditionOf(each)))
-    const having = (query.having ?? []).map((each) => this.expression(this.#names.withoutShadowing(havingOf(each))))
+    const having = (query.having ?? []).map((each) => this.#condition(this.#names.withoutShadowing(havingOf(each))))
     this.#conditions = [...where, ...inner].flatMap(conjunctsOf)
     const tests = this.#definition.leavesOutNulls ? this.#nullTests(use) : []
     const selected = [...query.selectors, ...this.#addedKeys(use)].map((each) => this.#selected(each, use))
@@ -107,12 +109,18 @@ export class SqlSelect {
     return types.note({ ...result }, { type: types.typeOf(node, "cql"), isNullable })
   }
 
+  #condition(written: Selectable): Selectable {
+    for (const conjunct of conjunctsOf(written)) this.#groupTests.add(conjunct)
+    return this.expression(written)
+  }
+
   /** Translates the operands of a node, except for the literals, which take their type from it. */
   #withOperands(node: Selectable): Selectable {
     const { types } = this.#definition
     return replaceNodes(node, (each) => {
       if (each === node) return null
-      if (needsNoZero(node, each)) return types.note(this.#withOperands(each), types.factsOf(this.expression(each)))
+      if (this.#groupTests.has(node) && needsNoZero(node, each))
+        return types.note(this.#withOperands(each), types.factsOf(this.expression(each)))
       if (!isLiteral(each) || each.kind === "cast" || each.kind === "function") return this.expression(each)
       return types.note(each, {
         type: types.typeOf(each, "cql"),
@@ -197,11 +205,9 @@ export class SqlSelect {
     const groups = query.groupBy.map((term) => (hasAggregate(names.term(term)) ? term : names.term(term)))
     const ranked = rankedTerms(query, conditions, (node) => names.term(node))
     const keyed = key.flatMap((each) => (typeof each === "number" ? (selected[each] ?? []) : names.term(each)))
+    const isJoin = joinsOf(query).some(({ right }) => right.form !== "call")
     const dropped = (clause: KeyClause, terms: readonly Selectable[]): Selectable[] =>
-      terms.filter(
-        (term) =>
-          joinsOf(query).length === 0 || !stored.keptNullsOfJoin(clause, names.storedNamesOf(term, columnNames)),
-      )
+      terms.filter((term) => !isJoin || !stored.keptNullsOfJoin(clause, names.storedNamesOf(term, columnNames)))
     return [
       ...joinedTerms(query, this.#scope),
       ...dropped("groups", query.isDistinct === true ? selected : groups),
@@ -219,14 +225,16 @@ export class SqlSelect {
 
   /** Whether the conditions exclude the rows in which the term is null. */
   #isExcluded(term: Selectable): boolean {
-    if (this.#conditions.length === 0) return false
+    const size = nodesIn(term).length
+    const conditions = this.#conditions.filter((each) => nodesIn(each).length >= size)
+    if (conditions.length === 0) return false
     const identity = this.#names.identityOf(term)
     const isTerm = (node: Selectable): boolean =>
       (node.kind === term.kind || columnOf(node, this.#scope) !== undefined) &&
       this.#names.identityOf(node) === identity
     const marked = (node: Selectable): Selectable | null =>
       isTerm(node) ? columnNode("") : node.kind === "subquery" ? node : null
-    return this.#conditions.some((each) => rejectsNull(replaceNodes(each, marked), ""))
+    return conditions.some((each) => rejectsNull(replaceNodes(each, marked), ""))
   }
 }
 
