@@ -40,7 +40,7 @@ test("beside the previous release, only Cassandra's own views are created", asyn
 test("a stamp outlasts schema changes, refreshes and a restore", async () => {
   const session = await ViewSession.start(1, { nodes: 1 }, 1)
   for (const text of [
-    "CREATE MATERIALIZED VIEW k.plain AS SELECT * FROM k.t PRIMARY KEY (a, b, p)",
+    "CREATE MATERIALIZED VIEW k.plain AS SELECT * FROM k.t WHERE a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (a, b, p)",
     "ALTER TABLE k.t RENAME p TO q",
     "CREATE INDEX ON k.plain (b)",
     `CREATE MATERIALIZED VIEW k.v AS ${STAGED}`,

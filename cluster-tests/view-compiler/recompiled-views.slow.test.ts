@@ -1,48 +1,51 @@
-// Compiles the views that release 0.8.0 stored for the generated definitions again, as the leader does after an upgrade.
+// Translates the views that release 0.8.0 stored for the generated definitions, as a restore does, and compares their
+// columns and rows with those of that release. A sample is tested, or all views with ALL_VIEWS=1, which takes an hour.
 import { expect, test } from "vitest"
 import { RELEASE } from "../../coordinator/cluster/release.ts"
-import { withExamined } from "../../cql/lifecycle/recompile-view.ts"
+import { withAllRecompiled } from "../../cql/lifecycle/recompile-view.ts"
 import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
-import { outdatedViews, planStateOf } from "../../cql/views/stored/outdated-views.ts"
 import { resolveSchema } from "../../data/schema/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
 import { everyNth } from "../tiers/sample.ts"
-import { readCqlViews, schemaOf } from "./cql-views.ts"
+import { type Readings, readCqlViews, readingsOf, schemaOf, startSession } from "./cql-views.ts"
 
 const { base, views } = readCqlViews()
-/** The printed text adds IS NOT NULL for a constant of a union's branch, or numbers the computed keys in another order. */
-const NEEDLESS_REBUILDS = new Set([
-  163, 258, 280, 998, 1510, 1749, 1848, 2161, 2273, 2577, 2763, 2834, 4244, 4342, 5805, 7215,
+const FULL_RUN = views.filter((_, at) => at % 15 === 0)
+const CHOSEN = process.env["ALL_VIEWS"] === "1" ? views : everyNth(FULL_RUN, 6)
+
+/** SQL's plan of these nested rankings and joins has other key columns. They keep their stored plan, and raise an alert. */
+const REFUSED = new Set([
+  642, 694, 844, 1092, 1253, 1416, 1562, 1760, 2222, 2353, 2758, 2822, 2995, 3129, 3239, 3293, 3504, 3689, 3806, 3858,
+  4066, 4779, 4811, 4849, 4892,
 ])
-/** The text that release 0.8.0 stored for this `*` names hidden key columns. */
-const REFUSED: Readonly<Record<number, string[]>> = {
-  3167: ["mv: column scope$key of mv would change from absent to tuple<boolean, text>"],
-}
+/** A collection now passes through a stage, which freezes it. */
+const FROZEN = new Set([603, 1739, 2551])
+/** An average of decimals had too few digits, or a group whose key is null was missing. */
+const CORRECTED = new Set([643, 1015, 2244, 3846, 4835, 2592, 2824])
 
-/** Examines each outdated view, and returns what those that remain outdated wait for. */
-function remainingIn(stored: SchemaDescriptor): string[] {
+function translated(stored: SchemaDescriptor): SchemaDescriptor {
   const { functions, nowMicros } = new SchemaSandbox()
-  let [schema, uuids] = [stored, 0]
-  for (const { id } of outdatedViews(stored.keyspaces[0]!, RELEASE))
-    schema = withExamined(
-      schema,
-      schema.keyspaces[0]!.tables.find((each) => each.id === id)!,
-      {
-        schema: resolveSchema(schema, []),
-        nowMicros,
-        newUuid: () => `00000000-0000-4000-8000-${String(++uuids).padStart(12, "0")}`,
-        functions: { ...functions, hasViewExtensions: true, hasColumnMasks: true, featureLevel: RELEASE },
-      },
-    )
-  const [keyspace] = schema.keyspaces
-  return outdatedViews(keyspace!, RELEASE).map(
-    (view) => `${view.name}: ${view.recompilation?.refusal ?? planStateOf(keyspace!, view, RELEASE)}`,
-  )
+  let uuids = 0
+  return withAllRecompiled(stored, 0, {
+    schema: resolveSchema(stored, []),
+    nowMicros,
+    newUuid: () => `00000000-0000-4000-8000-${String(++uuids).padStart(12, "0")}`,
+    functions: { ...functions, hasViewExtensions: true, hasColumnMasks: true, featureLevel: RELEASE },
+  })
 }
 
-test("every stored view compiles again, and nearly all take their new descriptor in place", () => {
-  for (const view of everyNth(views, 10)) {
-    const expected = NEEDLESS_REBUILDS.has(view.index) ? ["mv: queued"] : (REFUSED[view.index] ?? [])
-    expect.soft(remainingIn(schemaOf(base, view)), `${view.index} ${view.text}`).toEqual(expected)
-  }
+const rowsIn = ({ built, changed }: Readings) => [built.rows, changed.rows]
+const thawed = (columns: string) => columns.replaceAll(/frozen<([^<>]*<[^<>]*>)>/g, "$1")
+
+test.for(CHOSEN)("the translation of definition $index has the recorded columns and rows", async (view) => {
+  const schema = translated(schemaOf(base, view))
+  const refusals = schema.keyspaces[0]!.tables.flatMap((table) => table.recompilation?.refusal ?? [])
+  expect(refusals, view.text).toHaveLength(REFUSED.has(view.index) ? 1 : 0)
+  const session = await startSession(base)
+  await session.cluster.wait(session.cluster.startSchema(schema))
+  const readings = await readingsOf(session, view.text)
+  const comparable = FROZEN.has(view.index) ? thawed : String
+  expect(comparable(readings.built.columns), view.text).toBe(comparable(view.built.columns))
+  if (CORRECTED.has(view.index)) expect(rowsIn(readings), view.text).not.toEqual(rowsIn(view))
+  else expect(rowsIn(readings), view.text).toEqual(rowsIn(view))
 })

@@ -82,7 +82,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
         TEXT,
         "The release that compiled the view, for [upgrades](../operations/upgrades.md). Null for a Cassandra-style view.",
       ],
-      semantics: [TEXT, "`cql` or `sql`."],
+      semantics: [TEXT, "`cql` for a Cassandra-style view or a view that is not yet translated, and otherwise `sql`."],
       stage_error: [TEXT, "The node, duration and error of the stage that has been failing longest, or null."],
       replacement_job: [TEXT, "The job of a pending [replacement](../views/changes.md), or null."],
       staleness_bound_ms: [
