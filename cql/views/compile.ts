@@ -301,11 +301,17 @@ class Compilation implements Sources, Stages {
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
     if (plan instanceof Union) {
       const branches = branchesOf(plan, this.store, this.expansions)
-      if (!hasNullableKey(branches, key)) return emitUnion(branches, key, target())
+      const asUnion = (): CompiledView => emitUnion(branches, key, target())
+      if (!hasNullableKey(branches, key)) return asUnion()
       // Only a SELECT can wrap its key.
       const rows = unstoredUnion(branches, this.#innerTarget())
       const outputs = plan.names.map((name) => ({ name, node: columnNode(name) }))
-      return this.#emit(new Project(new Filter(rows, []), outputs), key, isStage)
+      const select = new Project(new Filter(rows, []), outputs)
+      const compiled = orRefusal(() => this.#emit(select, key, isStage))
+      if (!(compiled instanceof RequestError)) return compiled
+      // The union's own error speaks of the text that the user wrote.
+      asUnion()
+      throw compiled
     }
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project ? withNullRows(plan, key, this) : { plan, key }

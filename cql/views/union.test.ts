@@ -99,7 +99,7 @@ test.each([
 test.each([
   "SELECT * FROM a UNION ALL SELECT * FROM a PRIMARY KEY (k, c)",
   "SELECT id, (decimal) 1.5 AS z FROM b UNION ALL SELECT id, 1.50 FROM b PRIMARY KEY (id, z)",
-  `${TAGGED} UNION ALL SELECT x, 'a' FROM b PRIMARY KEY (kind, x) WITH CLUSTERING ORDER BY (x DESC)`,
+  `${`${TAGGED} UNION ALL SELECT x, 'a' FROM b`.replaceAll(/FROM \w/g, "$& WHERE x IS NOT NULL")} PRIMARY KEY (kind, x) WITH CLUSTERING ORDER BY (x DESC)`,
   "SELECT x, k, c, id FROM tagged WHERE x IS NOT NULL PRIMARY KEY (x, k, c, id)",
 ])("a key that rows could share is corrected: %s", (query) => {
   create(TAGGED, "tagged")
