@@ -103,12 +103,12 @@ export function schemaOf(
 }
 
 export function namedViews(definitions: readonly ViewDefinition[], keyType: KeyType = "text"): NamedView[] {
-  return definitions.map((definition, index) => ({
-    name: `v${index}`,
-    definition,
-    // These views have no text, and without a stamp the cluster would compile them again.
-    descriptor: { ...makeView(definition, 1001 + index, `v${index}`, keyType).descriptor, featureLevel: RELEASE },
-  }))
+  return definitions.map((definition, index) => {
+    const { descriptor } = makeView(definition, 1001 + index, `v${index}`, keyType)
+    // These views have no text. Without a stamp and SQL's semantics, the cluster would compile them again.
+    const view = { ...descriptor.view!, semantics: "sql" as const }
+    return { name: `v${index}`, definition, descriptor: { ...descriptor, view, featureLevel: RELEASE } }
+  })
 }
 
 export class ViewHistory {

@@ -14,7 +14,9 @@ const listed = () => sandbox.table("v").view!.listed
 
 test("a view's own * keeps the order of CQL", () => {
   create("SELECT * FROM t")
-  expect(listed()).toEqual(["k", "a", "z"])
+  expect(sandbox.table("v").view).toMatchObject({ includeAllColumns: true })
+  expect(listed()).toBeUndefined()
+  expect(sandbox.schema.table("ks", "v")!.columns.map(({ name }) => name)).toEqual(["k", "a", "z"])
 })
 
 test("added columns follow the declared ones", () => {
