@@ -36,7 +36,10 @@ export const CLIENT_TOOLS: readonly Tool[] = [
       const statements = KINDS.map(({ name, type, create }) =>
         type === "TABLE" ? `SELECT * FROM ${name}` : `PREVIEW ${create[0]}`,
       )
-      return hasPrintedRows(await cluster.shell(script([`USE ${KEYSPACE}`, ...statements])))
+      const check = await hasPrintedRows(await cluster.shell(script([`USE ${KEYSPACE}`, ...statements])))
+      // A preview follows SQL, and so has the columns in the order of the select list.
+      const { csv } = KINDS.find(({ name }) => name === "plain_sql")!
+      return (kind) => check(kind.name === "classic" ? { ...kind, csv } : kind)
     },
   },
   {
@@ -103,7 +106,8 @@ export const CLIENT_TOOLS: readonly Tool[] = [
         // These only rekey, so their export is the Cassandra-style view with the same rows.
         if (["plain_sql", "synchronous"].includes(kind.name))
           expect(definitions[kind.name]?.replace(kind.name, "classic")).toBe(definitions["classic"])
-        else if (VIEWS.includes(kind) && kind.name !== "classic") expect(errors[kind.name]).toContain("DESCRIBE")
+        else if (VIEWS.includes(kind) && !["classic", "filtered"].includes(kind.name))
+          expect(errors[kind.name]).toContain("DESCRIBE")
         else expect(definitions[kind.name]).toBe(await cluster.definition(kind))
       }
     },
