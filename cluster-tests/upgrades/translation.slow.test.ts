@@ -128,11 +128,11 @@ test("query rewrite answers throughout, but not a query that asks for the null g
       AT_ONE,
     )
   expect(await sums("WHERE shop IS NOT NULL")).toEqual(["shop int, n int", "7 9"])
-  await expect(sums("")).rejects.toThrow("ORDER BY")
+  await expect(sums("")).rejects.toThrow("Group by is currently only supported")
   begin()
   await cluster.sleep(SETTLE_MS)
   expect(await sums("WHERE shop IS NOT NULL")).toEqual(["shop int, n bigint", "7 9"])
-  await expect(sums("")).rejects.toThrow("ORDER BY")
+  await expect(sums("")).rejects.toThrow("Group by is currently only supported")
 })
 
 test("a filled table keeps its closed rows, and gets no wrapped sum", async () => {
