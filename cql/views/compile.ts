@@ -4,6 +4,7 @@ import { pushAll } from "../../data/support/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/schema/resolve-schema.ts"
 import type { Schema, TableDescriptor, ViewDescriptor } from "../../data/schema/schema.ts"
 import { assert } from "../../runtime/pure.ts"
+import { findTable } from "../catalog/edit.ts"
 import { InvalidRequestError, RequestError, orRefusal, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Constant } from "../language/ast-terms.ts"
@@ -201,7 +202,11 @@ class Compilation implements Sources, Stages {
         ...(columnNames && { columnNames }),
         queryText: resolver.queryText(),
       })
-      const isPlain = this.#stored.length === 0 && isDirect && !listedColumns && onlyRekeys(statement, view)
+      const isPlain =
+        this.#stored.length === 0 &&
+        isDirect &&
+        !listedColumns &&
+        onlyRekeys(statement, view, findTable(this.#draft.stored, statement.baseTable.name))
       const isStar = isPlain && starsOf(statement.query as SelectQuery).length > 0
       this.#draft.add(compiled, !isPlain ? text() : isStar ? { includeAllColumns: true } : listed)
       pushAll(this.#draft.warnings, [...warnings, ...this.#costs])

@@ -29,11 +29,17 @@ export type WrappedColumns = NonNullable<ViewDescriptor["wrappedColumns"]>
  * omit. Its descriptor is then its whole definition, so that it follows ALTER TABLE as a Cassandra-style view does. With `*`,
  * it also has that view's order of columns.
  */
-export function onlyRekeys(statement: CreateViewStatement, { view }: TableDescriptor): boolean {
+export function onlyRekeys(
+  statement: CreateViewStatement,
+  { view }: TableDescriptor,
+  source: TableDescriptor | null,
+): boolean {
   const { query, columnNames } = statement
   const { written, join, groups, ranking } = view as ViewDescriptor
   if (!("from" in query) || query.from?.form !== "table") return false
-  if (starsOf(query).length > 0 ? query.selectors.length > 1 : !isGiven(statement)) return false
+  // A view's `*` is not all of its stored columns.
+  if (starsOf(query).length > 0 ? query.selectors.length > 1 || source?.view !== null : !isGiven(statement))
+    return false
   return (written ?? join ?? groups ?? ranking ?? columnNames ?? query.orderBy) === undefined
 }
 
