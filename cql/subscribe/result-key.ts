@@ -1,5 +1,6 @@
 // Finds the columns of a query's result that identify a row.
 import type { ColumnSchema, TableSchema } from "../../data/schema/schema.ts"
+import { unwrappedName } from "../../data/schema/logical-columns.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
@@ -25,7 +26,9 @@ export function withKeyColumns(query: SelectStatement, stored: TableSchema): Sel
   const key = isDefiner(table)
     ? []
     : candidateOf([...(isWhole(table) ? [] : table.partitionKey), ...table.clustering]).parts
-  const names = new Set([...listed, ...key.flatMap((part) => columnsIn(valueOf(part, table)))])
+  const values = key.flatMap((part) => columnsIn(valueOf(part, table)))
+  // A wrapper of several values, or of a term that the view does not select, has no column that stands for it.
+  const names = new Set([...listed, ...values.filter((name) => unwrappedName(name) === name)])
   return { ...query, selectors: [...names].map((name) => selectorOf(columnNode(name), name)) }
 }
 
