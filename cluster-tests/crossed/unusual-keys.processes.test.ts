@@ -56,5 +56,5 @@ test("an alias keeps its dollar sign", async () => {
       PRIMARY KEY ("us$", id)`)
   const lookup = { keyspace: "ks", table: "t", key: ["1"] }
   const { groups } = await cluster.post<ReplicasResponse>("/cluster/console/replicas", lookup)
-  expect(groups.find(({ table }) => table === "ks.priced")?.key).toBe("us$ = 1.50, id = 1")
+  expect(groups.find(({ table }) => table === "ks.priced")?.key).toBe("us$ = 1.5, id = 1")
 })
