@@ -132,3 +132,16 @@ describe("clusterings", () => {
     expect(componentCount(bytes, 0, bytes.length)).toBe(3)
   })
 })
+
+test.each(["int", "bigint", "text", "decimal"] as const)("a missing %s sorts first in a single column too", (name) => {
+  const values = [Buffer.alloc(0), Buffer.alloc(name === "int" ? 4 : 8, 1)]
+  for (const reversed of [false, true]) {
+    const compare = clusteringComparator([{ type: nativeType(name), reversed }])
+    const order = (a: Buffer, b: Buffer): number => {
+      const [x, y] = [encodeClustering([a]), encodeClustering([b])]
+      return Math.sign(compare(x, 0, x.length, y, 0, y.length)) || 0
+    }
+    for (const value of values) expect([order(MISSING_VALUE, value), order(value, MISSING_VALUE)]).toEqual([-1, 1])
+    expect(order(MISSING_VALUE, MISSING_VALUE)).toBe(0)
+  }
+})

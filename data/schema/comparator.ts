@@ -69,7 +69,14 @@ function thenByBytes(compare: ValueComparator, skipped: number): ValueComparator
 
 function singleComparator(column: Pick<ColumnSchema, "type" | "reversed">): ClusteringComparator {
   const compare = singleAscending(column)
-  return column.reversed ? (a, aFrom, aTo, b, bFrom, bTo) => -compare(a, aFrom, aTo, b, bFrom, bTo) : compare
+  if (!column.reversed) return compare
+  return (a, aFrom, aTo, b, bFrom, bTo) =>
+    aFrom === aTo || bFrom === bTo ? 0 : missingFirst(a, aFrom, b, bFrom) || -compare(a, aFrom, aTo, b, bFrom, bTo)
+}
+
+/** Compares the signs of two components' lengths. Without its length, a missing component looks like an empty one. */
+function missingFirst(a: Uint8Array, aFrom: number, b: Uint8Array, bFrom: number): number {
+  return ((b[bFrom] as number) >> 7) - ((a[aFrom] as number) >> 7)
 }
 
 function singleAscending(column: Pick<ColumnSchema, "type">): ClusteringComparator {
@@ -81,7 +88,9 @@ function singleAscending(column: Pick<ColumnSchema, "type">): ClusteringComparat
   }
   const compare = compareValues(type)
   return (a, aFrom, aTo, b, bFrom, bTo) =>
-    aFrom === aTo || bFrom === bTo ? 0 : compare(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
+    aFrom === aTo || bFrom === bTo
+      ? 0
+      : compare(a, aFrom + 4, aTo, b, bFrom + 4, bTo) || missingFirst(a, aFrom, b, bFrom)
 }
 
 /** Compares clusterings of one int column. Each has 8 bytes, or 4 if the int is the empty value. */
@@ -92,15 +101,19 @@ function compareInt(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bF
     return x < y ? -1 : x > y ? 1 : 0
   }
   // An empty prefix equals anything; the empty value comes before all others.
-  return aFrom === aTo || bFrom === bTo ? 0 : aTo - aFrom - (bTo - bFrom)
+  return aFrom === aTo || bFrom === bTo ? 0 : aTo - aFrom - (bTo - bFrom) || missingFirst(a, aFrom, b, bFrom)
 }
 
 function compareLong(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
-  return aFrom === aTo || bFrom === bTo ? 0 : compareInt64Bytes(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
+  return aFrom === aTo || bFrom === bTo
+    ? 0
+    : compareInt64Bytes(a, aFrom + 4, aTo, b, bFrom + 4, bTo) || missingFirst(a, aFrom, b, bFrom)
 }
 
 function compareText(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
-  return aFrom === aTo || bFrom === bTo ? 0 : compareBytes(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
+  return aFrom === aTo || bFrom === bTo
+    ? 0
+    : compareBytes(a, aFrom + 4, aTo, b, bFrom + 4, bTo) || missingFirst(a, aFrom, b, bFrom)
 }
 
 /** Returns the number of components in an encoded clustering or prefix. */
