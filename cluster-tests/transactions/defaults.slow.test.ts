@@ -33,21 +33,51 @@ test("the local levels are refused for a keyspace in two data centres", async ()
   for (const keyspace of ["two", "ks"]) expect(await write(keyspace)).toContain(`${keyspace} has several data centers`)
 })
 
-test("an increment that a null leaves without effect gives a warning", async () => {
-  const { cluster } = await Bank.start()
-  const warningsOf = async (text: string) =>
-    (await cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))).warnings
+test("an increment that meets a null fails the transaction, which writes nothing and holds no lock", async () => {
+  const bank = await Bank.start()
+  await bank.prepare("INSERT INTO ks.t (k) VALUES (7)", "INSERT INTO ks.t (k, v) VALUES (8, blobAsInt(0x))")
+  const before = await bank.ask(2, BALANCES)
   const missing = "LET a = (SELECT v FROM ks.t WHERE k = 9);"
-  expect(await warningsOf(transfer(1))).toEqual([])
-  expect(await warningsOf(transfer(1, 0, 9))).toEqual([
-    "+= did not change column v of ks.t, because the column is null or its row does not exist",
-  ])
-  expect(await warningsOf(transaction(`${missing} SELECT a.v; UPDATE ks.t SET v -= a.v WHERE k = 0;`))).toEqual([
-    "-= did not change column v of ks.t, because the operand is null",
-  ])
-  expect(
-    await warningsOf(transaction(`${missing} IF a.v > 0 THEN UPDATE ks.t SET v += 1 WHERE k = 9; END IF`)),
-  ).toEqual([])
+  for (const to of [7, 8, 9])
+    expect(await bank.ask(1, transfer(1, 0, to))).toContain(
+      "Cannot apply += to column v of ks.t, because the column is null or its row does not exist",
+    )
+  expect(await bank.ask(1, transaction(`${missing} UPDATE ks.t SET v -= a.v WHERE k = 0;`))).toContain(
+    "Cannot apply -= to column v of ks.t, because the operand is null",
+  )
+  const guarded = transaction(`${missing} IF a.v > 0 THEN UPDATE ks.t SET v += 1 WHERE k = 9; END IF`)
+  expect(await bank.ask(1, guarded)).toBe("false")
+  const startMs = bank.cluster.simulation.clock.monotonicMs()
+  expect(await bank.ask(2, BALANCES)).toBe(before)
+  // An abandoned lock would hold the read for a second of simulated time.
+  expect(bank.cluster.simulation.clock.monotonicMs() - startMs).toBeLessThan(500)
+})
+
+test.each([
+  ["tinyint", "126", "1"],
+  ["smallint", "32766", "1"],
+  ["int", "2147483646", "1"],
+  ["bigint", "9223372036854775806", "1"],
+  ["float", "1e38", "2e38"],
+  ["double", "1e307", "1e308"],
+])("an increment that overflows %s fails the transaction", async (type, start, step) => {
+  const bank = await Bank.start()
+  await bank.prepare(
+    `CREATE TABLE ks.n (k int PRIMARY KEY, up ${type}, down ${type}) ${MODE}`,
+    `INSERT INTO ks.n (k, up, down) VALUES (1, ${start}, -${start})`,
+  )
+  const run = (change: string) =>
+    bank.ask(1, transaction(`UPDATE ks.t SET v -= 1 WHERE k = 0; UPDATE ks.n SET ${change} WHERE k = 1;`))
+  const state = async () => [
+    await bank.ask(2, BALANCES),
+    await bank.ask(2, transaction("SELECT * FROM ks.n WHERE k = 1;")),
+  ]
+  expect(await run(`up += ${step}, down -= ${step}`)).toBe("")
+  if (step === "1") expect(await run("down -= 1")).toBe("")
+  const before = await state()
+  for (const change of [`up += ${step}`, `up -= -${step}`, `down -= ${step}`, `down += -${step}`])
+    expect(await run(change), change).toContain(`because the result is out of the range of ${type}`)
+  expect(await state()).toEqual(before)
 })
 
 test("references are converted without loss, and can be compared with each other", async () => {

@@ -145,7 +145,8 @@ test.each(["read", "decide", "rows"] as const)("a TRUNCATE at the step %s leaves
   const bank = await Bank.start([TOTALS])
   const stalled = await bank.pause(1, transfer(1), step)
   await bank.prepare("TRUNCATE ks.t")
-  expect(await stalled.resume()).toBe("")
+  // A transfer that reads after the TRUNCATE finds no accounts.
+  expect(await stalled.resume()).toMatch(step === "read" ? /its row does not exist/ : /^$/)
   expect([await bank.ask(3, BALANCES), await bank.serial(TOTAL)]).toEqual(["", ""])
 })
 

@@ -1,5 +1,9 @@
-// `c = c + x` and `c = c - x` on numbers, and `c = c + x` on text, in a conditional update or a transaction. The
-// column stays as it is if either operand is null, of which a transaction warns.
+// `c = c + x` and `c = c - x` on numbers, and `c = c + x` on text, in a conditional update or a transaction.
+//
+// A transaction fails if an increment overflows or meets a null, because its other writes would otherwise commit alone.
+// Only the coordinator computes increments, before it decides the transaction. Replicas and recovery get whole rows.
+//
+// In Cassandra 6, a null leaves the column as it is, and that dialect keeps the rule. Its conditional updates also wrap around.
 import { asBuffer } from "../../data/support/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -13,6 +17,9 @@ import type { Operation } from "./write-operation.ts"
 import type { TransactionValues } from "../plan.ts"
 import { isTransactional } from "../../data/schema/transactional.ts"
 import { dialectOf } from "../../data/schema/dialect.ts"
+import type { CqlType } from "../../data/types/cql-type.ts"
+import { decodeAsNumber, decodeInteger, isInteger, numericName } from "../values/numbers.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 
 /** Each increment copies the column's value, so a short statement could otherwise fill the memory. */
 const MAX_INCREMENTS_PER_COLUMN = 16
@@ -20,6 +27,11 @@ const MAX_INCREMENTS_PER_COLUMN = 16
 /** Compiles the increments of one statement. */
 export class Increments {
   readonly #counts = new Map<ColumnSchema, number>()
+  readonly #isInTransaction: boolean
+
+  constructor(isInTransaction: boolean) {
+    this.#isInTransaction = isInTransaction
+  }
 
   /** Returns null for an assignment that means the same without the existing row. */
   compile(assignment: Assignment, column: ColumnSchema, table: TableSchema, context: TermContext): Operation | null {
@@ -40,20 +52,30 @@ export class Increments {
       throw new InvalidRequestError(`Column ${name} cannot be incremented more than ${earlier} times in one statement`)
     this.#counts.set(column, earlier + 1)
     const term = compileTerm(assignment.value, columnReceiver(table, column), context)
+    const { skipsNullIncrements } = dialectOf(context.functions)
+    const target = `column ${name} of ${table.keyspace}.${table.name}`
+    const failure = (reason: string): InvalidRequestError =>
+      new InvalidRequestError(
+        `Cannot apply ${operator}= to ${target}, because ${reason}. The transaction changed nothing`,
+      )
+    // An empty number has no value either.
+    const hasValue = (value: Uint8Array | null): value is Uint8Array =>
+      value !== null && (value.length > 0 || arithmetic.takesEmpty === true)
     const apply: Operation["apply"] = (row, values, existing) => {
       const operand = term.value(values)
       const current = existing?.cells(column)[0]?.value ?? null
       if (operand === UNSET) return
-      if (operand === null || current === null) {
-        const reason = operand === null ? "the operand is null" : "the column is null or its row does not exist"
+      if (!hasValue(operand) || !hasValue(current)) {
+        const reason = hasValue(operand) ? "the column is null or its row does not exist" : "the operand is null"
+        if (!skipsNullIncrements) throw failure(reason)
         const { warnings } = values as Partial<TransactionValues>
-        warnings?.add(
-          `${operator}= did not change column ${name} of ${table.keyspace}.${table.name}, because ${reason}`,
-        )
+        warnings?.add(`${operator}= did not change ${target}, because ${reason}`)
         return
       }
-      if (arithmetic.takesEmpty === true || (operand.length > 0 && current.length > 0))
-        row.put(id, null, arithmetic.calculate(asBuffer(current), operand))
+      const result = arithmetic.calculate(asBuffer(current), operand)
+      if (this.#isInTransaction && hasOverflowed(type, operator, asBuffer(current), operand, result))
+        throw failure(`the result is out of the range of ${typeName(type)}`)
+      row.put(id, null, result)
     }
     return { column, simple: null, needsRead: true, element: term, apply }
   }
@@ -69,4 +91,14 @@ export function incrementAdvice(
   if (!isTransactional(table) || dialectOf(context.functions).followsAccord) return ""
   if (findOperation(operator, type, type) === null) return ""
   return ". A transaction can do this: write BEGIN TRANSACTION UPDATE ...; COMMIT TRANSACTION"
+}
+
+/** Whether an integer has wrapped around, or finite floating-point numbers have given an infinite result. */
+function hasOverflowed(type: CqlType, operator: "+" | "-", left: Buffer, right: Buffer, result: Buffer): boolean {
+  const name = numericName(type)
+  if (name === null || name === "decimal" || name === "varint") return false
+  if (isInteger(name))
+    return decodeInteger(result) !== decodeInteger(left) + (operator === "+" ? 1n : -1n) * decodeInteger(right)
+  const isFinite = (value: Buffer): boolean => Number.isFinite(decodeAsNumber(name, value))
+  return isFinite(left) && isFinite(right) && !isFinite(result)
 }

@@ -22,7 +22,7 @@ export function compileUpdate(
   const isConditional = statement.ifExists || statement.conditions.length > 0
   const increments =
     isInTransaction || (isConditional && dialectOf(context.functions).hasConditionalIncrements)
-      ? new Increments()
+      ? new Increments(isInTransaction)
       : null
   const conditions = compileConditions(table, statement, context)
   const operations = statement.assignments.map((assignment) => {

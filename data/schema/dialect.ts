@@ -73,6 +73,8 @@ const PREDICATES = {
   hasCassandra6Keywords: CASSANDRA_6,
   /** An update with IF can add to a number or append to a text: `SET n = n + 1`. */
   hasConditionalIncrements: CASSANDRA_6,
+  /** An increment changes nothing if its column or its operand is null, instead of failing its transaction. */
+  skipsNullIncrements: CASSANDRA_6,
   /** A tuple literal must have all the components of its type. */
   requiresWholeTuples: CASSANDRA_6,
   /** `LIST SUPERUSERS`. */
