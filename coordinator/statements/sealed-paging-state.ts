@@ -9,7 +9,7 @@
 //
 // The only version is 128. Drawbacks: the length shows the size of the position in steps of 256 bytes, and the key of a
 // cluster never changes.
-import { ProtocolError } from "../../cql/errors.ts"
+import { invalidPagingState } from "../../cql/select/run/paging-state.ts"
 import { Buffer, decrypt, encrypt } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 
@@ -30,13 +30,9 @@ export function seal(plain: Uint8Array, secret: string, random: Random): Buffer 
   return Buffer.concat([Buffer.of(VERSION), salt, encrypt(secret, salt, padded)])
 }
 
-/** Throws ProtocolError unless `seal` made the state with this secret. */
+/** Throws InvalidRequestError unless `seal` made the state with this secret. */
 export function unseal(state: Uint8Array, secret: string): Buffer {
   const padded = decrypt(secret, state.subarray(1, 1 + SALT_BYTES), state.subarray(1 + SALT_BYTES))
   if (padded === null) throw invalidPagingState()
   return padded.subarray(SIZE_BYTES, SIZE_BYTES + padded.readUInt32BE(0))
-}
-
-export function invalidPagingState(): ProtocolError {
-  return new ProtocolError("Invalid value for the paging state")
 }

@@ -13,7 +13,7 @@
 import { ByteWriter } from "../../data/support/bytes.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { Buffer, md5, md5Text } from "../../runtime/pure.ts"
-import { ProtocolError } from "../errors.ts"
+import { invalidPagingState } from "../select/run/paging-state.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { Subscription } from "../plan.ts"
 import { jsonName, jsonText } from "../values/value-text.ts"
@@ -44,10 +44,10 @@ export function stateOf({ selected, key, isKeyUnique }: Subscription, rows: Buff
   return String.fromCharCode(STATE_MARKER, STATE_VERSION) + digest.toString("latin1")
 }
 
-/** Converts a request's paging state to the form of `stateOf`. Throws ProtocolError. */
+/** Converts a request's paging state to the form of `stateOf`. Throws InvalidRequestError. */
 export function receivedState(pagingState: Buffer | null): string | null {
   if (pagingState === null) return null
-  if (pagingState[0] !== STATE_MARKER) throw new ProtocolError("Invalid value for the paging state")
+  if (pagingState[0] !== STATE_MARKER) throw invalidPagingState()
   return pagingState.toString("latin1")
 }
 

@@ -20,7 +20,7 @@
 import { Buffer, crc32 } from "../../../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "../../../data/support/bytes.ts"
 import type { TableId } from "../../../data/schema/schema.ts"
-import { ProtocolError } from "../../errors.ts"
+import { InvalidRequestError } from "../../errors.ts"
 
 export interface PagingState {
   readonly limit: number
@@ -78,7 +78,7 @@ function finishState(out: ByteWriter): Buffer {
 }
 
 /**
- * Decodes a paging state into newly allocated buffers. Throws ProtocolError if the bytes are not a valid paging state
+ * Decodes a paging state into newly allocated buffers. Throws InvalidRequestError if the bytes are not a valid paging state
  * for this table.
  */
 export function decodePagingState(table: TableId, bytes: Uint8Array): PagingState {
@@ -112,8 +112,14 @@ function decode<State>(version: number, table: TableId, bytes: Uint8Array, read:
   }
 }
 
-export function invalidPagingState(): ProtocolError {
-  return new ProtocolError("Invalid value for the paging state")
+/**
+ * Cassandra sends a protocol error, after which drivers close the connection. But a correct client gets here too: after a
+ * schema change, its statement may read another table, or have another kind of paging state.
+ */
+export function invalidPagingState(): InvalidRequestError {
+  return new InvalidRequestError(
+    "Invalid value for the paging state. If the schema has changed since the first page, run the query again",
+  )
 }
 
 /** Returns the table id in a paging state without validating it, or null if the bytes are too short. */

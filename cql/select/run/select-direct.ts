@@ -100,7 +100,7 @@ export class DirectRun implements DirectResult, DirectRead {
     return columns === null ? null : new DirectRun(definition, variables, equalKey, new RowProjector(table, columns))
   }
 
-  /** Returns false if this request must take the general path. Throws InvalidRequestError or ProtocolError. */
+  /** Returns false if this request must take the general path. Throws InvalidRequestError. */
   bind(options: QueryOptions, nowSeconds: number): boolean {
     if (options.observer !== undefined) return false
     const definition = this.#definition

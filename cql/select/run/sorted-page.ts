@@ -60,7 +60,7 @@ export class SortedPage {
   /** The greatest entry, once a greater one has been dropped. */
   #cutoff: Entry | undefined = undefined
 
-  /** Throws ProtocolError if the cursor is invalid. */
+  /** Throws InvalidRequestError if the cursor is invalid. */
   constructor(plan: SortPlan, { selection, sizes }: SelectDefinition, request: PageRequest) {
     if (request.cursor !== null && !isRecord(plan, request.cursor)) throw invalidPagingState()
     this.cursor = request.cursor

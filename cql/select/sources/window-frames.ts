@@ -46,7 +46,7 @@ export class WindowFrames {
     })
   }
 
-  /** Continues after the row at `clustering`, and returns the link that precedes the next row. Throws ProtocolError. */
+  /** Continues after the row at `clustering`, and returns the link that precedes the next row. Throws InvalidRequestError. */
   *resume(clustering: Buffer, snapshot: Buffer): Reads<Link> {
     const { plan } = this.#scope
     const from = yield* this.#lookBack(clustering)
