@@ -40,7 +40,7 @@ export const QUERIES: Readonly<Partial<Record<Step, Query>>> = {
     text: `SELECT count(*), sum(amount), max(amount) FROM sales WHERE status = '${SUMMED_STATUS}'`,
     expected: (sales) => {
       const amounts = sales.filter(({ status }) => status === SUMMED_STATUS).map(({ amount }) => amount)
-      // In CQL, the sum of an int column wraps around at 32 bits.
+      // In CQL, the sum of an int column fails beyond 32 bits.
       return [[amounts.length, amounts.reduce((a, b) => (a + b) | 0), amounts.reduce((a, b) => Math.max(a, b))]]
     },
   },

@@ -102,6 +102,8 @@ const RULES: Readonly<Record<string, Rule>> = {
   "vector-warnings": ({ ours, theirs }) =>
     theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true &&
     theirs.slice(-ours.length).join("\n") === ours.join("\n"),
+  "sum-overflow": ({ statement, ours }) =>
+    /sum\(/i.test(statement) && rejectionOf(ours).startsWith("error invalid: Sum overflow."),
   "far-decimals": ({ ours, theirs }) =>
     /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(rejectionOf(ours)) ||
     / failed: (BigInteger would overflow supported range|Underflow)$/.test(rejectionOf(theirs)),

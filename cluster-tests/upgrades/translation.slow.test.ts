@@ -135,6 +135,18 @@ test("query rewrite answers throughout, but not a query that asks for the null g
   await expect(sums("")).rejects.toThrow("Group by is currently only supported")
 })
 
+test("a sum wraps around as in release 0.8.0 until its view is translated, and then fails", async () => {
+  const { session, cluster, begin } = await start()
+  for (const id of [10, 11])
+    await session.run(`INSERT INTO k.orders (id, shop, quantity) VALUES (${id}, 1, 2000000000)`, AT_QUORUM)
+  await session.run(WAIT)
+  const total = "SELECT total FROM k.per_shop WHERE shop = 1"
+  expect(await session.rows(total, AT_QUORUM)).toEqual([{ total: -294_967_296 }])
+  begin()
+  await cluster.sleep(SETTLE_MS)
+  await expect(session.rows(total, AT_QUORUM)).rejects.toThrow("out of range")
+})
+
 test("a filled table keeps its closed rows, and gets no wrapped sum", async () => {
   const { session, cluster, begin } = await start()
   await session.write("a", 0, 5)

@@ -9,7 +9,7 @@ const ONE = { consistency: CONSISTENCY.localOne }
 test.each([
   ["int", 2n ** 30n],
   ["bigint", 2n ** 62n],
-])("a lookup warns exactly if its sum of %s has wrapped around", async (type, half) => {
+])("a lookup fails exactly if its sum of %s overflows, as on the table", async (type, half) => {
   const session = await start()
   await session.run(`CREATE TABLE x (p int PRIMARY KEY, a int, b ${type})`)
   for (const row of [`1, 1, ${half}`, `2, 1, ${half}`, `3, 2, ${half}`])
@@ -18,9 +18,9 @@ test.each([
   for (const view of [sums, sums, `${sums} WITH aggregation = 'totals'`, "SELECT * FROM x PRIMARY KEY (a, p)"]) {
     await create(session, view)
     for (const a of [1, 1, 2, 3]) {
-      const result = await session.run(`SELECT sum(b) AS s FROM x WHERE a = ${a}`, ONE)
-      expect(valuesOf(result)).toEqual([{ s: Number([-2n * half, half, 0][a - 1]) }])
-      expect.soft(String(result.warnings).includes("wrapped around"), `${view}: ${a}`).toBe(a === 1)
+      const result = session.run(`SELECT sum(b) AS s FROM x WHERE a = ${a}`, ONE)
+      if (a === 1) await expect(result, view).rejects.toThrow("Sum overflow")
+      else expect(valuesOf(await result), view).toEqual([{ s: a === 2 ? Number(half) : 0 }])
     }
   }
 })
@@ -52,4 +52,18 @@ test("a read of named partitions of a 'full' table is a transaction, or is refus
   await create(session, join, "REFRESH ON COMMIT", "j")
   await expect(session.run(`${join} WHERE id = 1`, ONE)).rejects.toThrow("a quorum if it also reads an ordinary table")
   expect(await session.rows(`${join} WHERE id = 1`, { consistency: CONSISTENCY.quorum })).toHaveLength(4)
+})
+
+test("collection_sum in a new view fails the read if it overflows, as on the table", async () => {
+  const session = await start()
+  await session.run("CREATE TABLE x (p int PRIMARY KEY, l list<int>)")
+  await session.run("CREATE MATERIALIZED VIEW sums AS SELECT p, collection_sum(l) AS s FROM x")
+  await session.run("CREATE MATERIALIZED VIEW tops AS SELECT p, collection_sum(max(l)) AS s FROM x GROUP BY p")
+  await session.run("INSERT INTO x (p, l) VALUES (1, [2147483647, 1])")
+  await session.run("INSERT INTO x (p, l) VALUES (2, [2147483647, 1, -1])")
+  for (const view of ["sums", "tops"]) {
+    await session.run(`WAIT FOR VIEW ${view}`)
+    await expect(session.run(`SELECT s FROM ${view} WHERE p = 1`), view).rejects.toThrow("too large")
+    expect(valuesOf(await session.run(`SELECT s FROM ${view} WHERE p = 2`))).toEqual([{ s: 2147483647 }])
+  }
 })

@@ -65,7 +65,7 @@ import { type OperandCompiler, bareLiteral, comparedOperand, functionArgument, p
 import { isClockFunction } from "../functions/time-functions.ts"
 import { outsideRowWork } from "../functions/json/row-work.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
-import { notingWraps } from "../functions/wrapped-sums.ts"
+import { narrowingSum } from "../functions/sum-overflow.ts"
 import { allowsParameters } from "../terms/parameters.ts"
 
 export { isTerm }
@@ -339,7 +339,7 @@ export class SelectableCompiler {
       return isLocalTime(operand.type) === isLocalTime(type) ? operand : { ...operand, type }
     const cast = castFor(operand.type, type, operand.name, this.#context)
     return this.#call(
-      node.narrowsSum === true ? notingWraps(cast, castFor(type, operand.type, operand.name, this.#context)) : cast,
+      node.narrowsSum === true ? narrowingSum(cast, castFor(type, operand.type, operand.name, this.#context)) : cast,
       [operand],
       `cast(${operand.name} as ${typeName(type)})`,
     )

@@ -17,7 +17,7 @@ import {
   encodeFloating,
   encodeInteger,
 } from "../values/numbers.ts"
-import { noteWrappedSum } from "./wrapped-sums.ts"
+import { sumOverflow } from "./sum-overflow.ts"
 
 type Values = readonly (Uint8Array | null)[]
 /** The direction of a merge: 1 adds rows, and -1 removes rows that were added earlier. */
@@ -183,17 +183,19 @@ const SMALL_LIMIT = 2 ** 52
 const SMALL_BYTES = 6
 
 /**
- * SUM or AVG of an integer type. The result wraps to the type's range only at the end, which gives the same sum as
- * Cassandra's wrapping at each step.
+ * SUM or AVG of an integer type. The state is exact, so only the final sum must fit the type, and an average always does.
+ * With `wraps`, a sum that does not fit wraps around instead of failing.
  */
 export class IntegerSum extends Sum {
   readonly #name: IntegerName
+  readonly #wraps: boolean
   /** The sum is that of these two. Most sums need only the number, whose arithmetic allocates nothing. */
   #small = 0
   #large = 0n
 
-  constructor(name: IntegerName, isAverage: boolean) {
+  constructor(name: IntegerName, isAverage: boolean, wraps: boolean = false) {
     super(isAverage)
+    this.#wraps = wraps
     this.#name = name
   }
   get #sum(): bigint {
@@ -223,7 +225,8 @@ export class IntegerSum extends Sum {
   compute(): Uint8Array {
     const exact = this.#sum / BigInt(this.divisor)
     const result = encodeInteger(this.#name, exact)
-    if (this.#name !== "varint" && BigInt.asIntN(8 * result.length, exact) !== exact) noteWrappedSum()
+    if (this.#name !== "varint" && !this.#wraps && BigInt.asIntN(8 * result.length, exact) !== exact)
+      throw sumOverflow(this.#name)
     return result
   }
   override reset(): void {

@@ -4,7 +4,8 @@ import type { CqlType } from "../../data/types/cql-type.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { type Accumulator, Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
 import { type AggregateFunction, type Overload, native } from "./function.ts"
-import { NUMERIC_TYPES, type NumericName } from "../values/numbers.ts"
+import { NUMERIC_TYPES, type NumericName, isInteger, numericName } from "../values/numbers.ts"
+import { type SemanticRules, usesFullRanges } from "./semantics.ts"
 
 /** Identifies one of these functions to another node. Serialized as JSON; property names are part of the format. */
 export interface NativeAggregate {
@@ -28,6 +29,17 @@ export const AGGREGATE_FUNCTIONS: readonly [string, readonly Overload[]][] = [
 
 export function nativeAggregateOf(aggregate: AggregateFunction): NativeAggregate | undefined {
   return NATIVE.get(aggregate)
+}
+
+/**
+ * Returns the function that a call in a view's definition uses. In a definition that an earlier release has stored, a sum of
+ * integers still wraps around, because the replicas of both releases must store the same rows.
+ */
+export function inDefinition(aggregate: AggregateFunction, rules: SemanticRules): AggregateFunction {
+  const { name, type = null } = NATIVE.get(aggregate) ?? {}
+  const numeric = name === "sum" && type !== null ? numericName(type) : null
+  if (numeric === null || !isInteger(numeric) || numeric === "varint" || usesFullRanges(rules)) return aggregate
+  return { ...aggregate, newState: () => new IntegerSum(numeric, false, true) }
 }
 
 export function accumulatorsOf({ name, type }: NativeAggregate): () => Accumulator {

@@ -8,7 +8,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { validate } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
-import { AGGREGATE_FUNCTIONS } from "./aggregates.ts"
+import { AGGREGATE_FUNCTIONS, inDefinition } from "./aggregates.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { collectionFunctions } from "./collection-functions.ts"
 import { durationAggregate } from "./duration-aggregates.ts"
@@ -84,7 +84,8 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
     const found = candidates.find(
       (candidate) => candidate !== null && matchArguments(candidate, [argument]) === "exact",
     )
-    return found?.kind === "aggregate" ? found : null
+    if (found?.kind !== "aggregate") return null
+    return site.view === "definition" ? inDefinition(found, site) : found
   }),
 ])
 
@@ -181,7 +182,8 @@ export function resolveFunction(
   args: readonly FunctionArgument[],
   site: FunctionSite,
 ): CqlFunction | null {
-  const found = findFunction(name, args, site)
+  const named = findFunction(name, args, site)
+  const found = named?.kind === "aggregate" && isInDefinition(name, site) ? inDefinition(named, site) : named
   if (found === null || site.semantics !== "sql" || TAKES_ZONE.has(name.name)) return found
   const returnType = withKindOf(
     args.flatMap(({ type }) => type ?? []),
@@ -225,7 +227,8 @@ function findFunction(name: FunctionName, args: readonly FunctionArgument[], sit
   if (overloads === undefined && userDefined.length === 0) return null
   const candidates: CqlFunction[] = []
   for (const overload of overloads ?? []) {
-    const candidate = typeof overload === "function" ? overload(args, site) : overload
+    const candidate =
+      typeof overload === "function" ? overload(args, { ...site, view: name.view ?? site.view }) : overload
     if (candidate !== null) candidates.push(candidate)
   }
   pushAll(candidates, userDefined)

@@ -37,7 +37,7 @@ export type StoredRules = Pick<SemanticRules, "isUnrevised" | "keepsZerosApart" 
 /** The construct among the `revisions` that `Revision.equatesZeros` records. */
 export const NESTED_ZEROS = "zeros within arrays and rows"
 /** The construct among the `revisions` that `Revision.hasFullRanges` records. */
-export const FULL_RANGES = "letters beyond ASCII, and times before 1970"
+export const FULL_RANGES = "letters beyond ASCII, times before 1970, and sums that overflow"
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
 export function underSql<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
@@ -67,7 +67,7 @@ export function revised<T>(rules: SemanticRules, construct: string, find: () => 
   return found
 }
 
-/** Whether a function under 'sql' covers all letters, or all times. If so, notes that among the `revisions`. */
+/** Whether a function under 'sql' covers all letters, all times, or all sums. If so, notes that among the `revisions`. */
 export function usesFullRanges(rules: SemanticRules): boolean {
   return revised(rules, FULL_RANGES, () => rules.keepsNarrowRanges !== true || null) !== null
 }

@@ -143,7 +143,7 @@ export interface TypeHintNode<E> {
 /** `CAST(a AS type)`. */
 export interface CastNode<E> {
   readonly kind: "cast"
-  /** Set by query rewrite if the operand is an exact sum, so that a changed value counts as a wrapped sum. */
+  /** Set by query rewrite if the operand is an exact sum, so that the cast fails where the sum on the table would. */
   readonly narrowsSum?: true
   readonly operand: E
   readonly type: TypeNode

@@ -166,7 +166,6 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     described.definition.where.keys !== null &&
     query.subscription === undefined
   const standIn: StandIn = {
-    isLookup: true,
     warnings: stalenessWarnings(view, context.schema),
     needs: isTransaction ? "transaction" : null,
   }

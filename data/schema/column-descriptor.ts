@@ -74,8 +74,8 @@ export interface Revision {
   /** Set if they compare floating-point numbers within arrays or rows. Without it -0.0 is less than 0.0 there. */
   readonly equatesZeros?: true
   /**
-   * Set since release 0.9.0 if they map the case of letters, or call floor() of a time without a start. Without it only
-   * ASCII letters have a case, and floor() fails before 1970.
+   * Set since release 0.9.0 if they map the case of letters, call floor() of a time without a start, or call
+   * collection_sum() of integers. Without it only ASCII letters have a case, floor() fails before 1970, and the sum wraps around.
    */
   readonly hasFullRanges?: true
   /** The rules of the time zones that they name, by name in lower case (cql/functions/time/zone-rules.ts). */

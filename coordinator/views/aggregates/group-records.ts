@@ -25,7 +25,6 @@ import { replayResponse } from "../../reads/read-response.ts"
 import { liveRows } from "./aggregate-messages.ts"
 import { type GroupPosition, NO_PREFIX } from "./group-position.ts"
 import { FINGERPRINT_BYTES, type PartialAggregate } from "./partial-aggregate.ts"
-import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const FOREVER = 0xffffffff
 
@@ -61,10 +60,8 @@ export class RecordWriter {
     writePosition(group, out)
     out.uint32(untilSeconds)
     out.uint32(0)
-    const wraps = wrappedSums()
     const values = aggregate === null ? null : valuesOf(aggregate)
-    // The coordinator warns of a wrapped sum, for which it needs the state.
-    if (aggregate === null || values === null || wrappedSums() > wraps) return
+    if (aggregate === null || values === null) return
     const resultsAt = out.length
     for (const lane of aggregate.fingerprint) out.int32(lane)
     writeCount(aggregate.rows, out)
@@ -155,7 +152,7 @@ function valuesOf({ failures, states }: Pick<PartialAggregate, "failures" | "sta
   try {
     return failures > 0 ? null : states.map((state) => state.compute())
   } catch {
-    // A sum of decimals can fail. The coordinator computes it again if the query needs it, and handles the error.
+    // A sum can fail. The coordinator computes it again if the query needs it, and handles the error.
     return null
   }
 }

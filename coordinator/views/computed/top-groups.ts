@@ -1,11 +1,10 @@
 // Drops the groups that cannot be in a top-N view of totals, before they become rows and entries.
 //
 // INVARIANT: a read has the same rows, errors and warnings as with all groups. So a group is dropped only if N others
-// certainly rank before it, and nothing is dropped if any group could fail, warn or be omitted.
+// certainly rank before it, and nothing is dropped if any group could fail or be omitted.
 import { isEvaluationFailure } from "../../../cql/expressions/failing-expressions.ts"
 import type { AggregateCall } from "../../../cql/expressions/select-expression.ts"
 import { KEY_FUNCTIONS, KEY_VALUE } from "../../../cql/functions/key-functions.ts"
-import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 import type { Selectable } from "../../../cql/language/ast-terms.ts"
 import { groupsDefinition, viewAggregates } from "../../../cql/select/run/view-aggregates.ts"
 import { expressionCql } from "../../../cql/terms/expression-tree.ts"
@@ -72,10 +71,9 @@ export function* topGroups(plan: TopGroups, all: Groups): Generator<void, Groups
  */
 function scoreOf(plan: TopGroups, name: GroupName, { states, failures }: Total): number | null {
   if (failures !== null || name.length > plan.maxBytes) return null
-  const wrapped = wrappedSums()
   try {
     const values = states.map((state) => state.compute())
-    if (wrappedSums() > wrapped || values.some((value) => value !== null && value.length > plan.maxBytes)) return null
+    if (values.some((value) => value !== null && value.length > plan.maxBytes)) return null
     if (values.includes(null)) return Number.NaN
     return (plan.isDescending ? -1 : 1) * numberOf(plan.type, values[plan.index] as Uint8Array)
   } catch (error) {

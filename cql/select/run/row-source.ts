@@ -10,7 +10,6 @@ import type { Buffer } from "../../../runtime/pure.ts"
 import type { Select } from "../../plan.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { AggregateResult, AggregatesSink, Group, GroupAggregates } from "./view-aggregates.ts"
-import { wrappedSums } from "../../functions/wrapped-sums.ts"
 
 /** A command that requests aggregates comes with the methods that receive them. */
 type StoredSink = RowSink & Partial<AggregatesSink>
@@ -84,7 +83,6 @@ export interface SourceReader extends Select, Pick<SourceSink, "wholeGroup"> {
   next(hasMore?: boolean | void): SourceCommand | null
   /** Called after the last command. Returns true if a sort needs all rows again, and `next` then starts over. */
   nextPass(): boolean
-  warnOfWrappedSum(): void
 }
 
 /** Runs a SELECT on a source. The coordinator sees only the reads of stored tables. */
@@ -117,9 +115,7 @@ export class SourcedSelect implements Select, AggregatesSink {
   }
 
   next(): ReadCommand | null {
-    const wraps = wrappedSums()
     const step = this.#reads.next()
-    if (wrappedSums() > wraps) this.#select.warnOfWrappedSum()
     if (step.done === true) return null
     this.#sink = step.value.sink
     return step.value.command

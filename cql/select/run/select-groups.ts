@@ -24,7 +24,6 @@ import type { AggregateResult } from "./view-aggregates.ts"
 import { checkRowBytes } from "../../expressions/result-size.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
 import { inRow } from "../../functions/view-failure.ts"
-import { wrappedSums } from "../../functions/wrapped-sums.ts"
 import { NegativeZeroCheck } from "./negative-zero-check.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
@@ -122,8 +121,6 @@ export class Groups {
   #sortPrefix: Buffer = NO_PREFIX
   /** The number of groups started in the current partition. */
   takenOfPartition = 0
-  /** Whether a sum of this page has wrapped around, even in a group that was not returned. */
-  hasWrappedSum = false
 
   constructor(definition: SelectDefinition, output: GroupOutput) {
     const { table, selection, grouping, groupFilter, sortColumns, sort, reversed } = definition
@@ -151,7 +148,6 @@ export class Groups {
     this.#perPartitionLimit = perPartitionLimit
     this.#groupKey = null
     this.takenOfPartition = 0
-    this.hasWrappedSum = false
     this.#reset()
   }
 
@@ -276,7 +272,6 @@ export class Groups {
   #close(): boolean {
     this.#scope.row = this.#first
     let hasRoom = true
-    const wraps = wrappedSums()
     beginRowWork(workLimitOf(this.#table))
     try {
       if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix, this.#groupKey ?? this.#key)
@@ -284,7 +279,6 @@ export class Groups {
     } finally {
       endRowWork()
     }
-    this.hasWrappedSum ||= wrappedSums() > wraps
     this.#reset()
     return hasRoom
   }

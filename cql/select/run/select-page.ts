@@ -125,10 +125,6 @@ export class Page {
     this.#count += (this.#sorter as SortedPage).endPass(this.#out)
   }
 
-  get hasWrappedSum(): boolean {
-    return this.#groups?.hasWrappedSum === true
-  }
-
   get full(): boolean {
     return this.#groups === null && !this.#sorts && this.#count >= this.#max
   }

@@ -29,7 +29,7 @@ import {
 import type { Deletion, RangeTombstone } from "../../../data/rows/row.ts"
 import { FULL_RANGE, rangeContains, tokenOf } from "../../../data/ring/token.ts"
 import type { Token, TokenRange } from "../../../data/ring/topology.ts"
-import { EmptyKeyError, InvalidRequestError, ProtocolError } from "../../errors.ts"
+import { EmptyKeyError, InvalidRequestError } from "../../errors.ts"
 import type { Select } from "../../plan.ts"
 import type { BoundValues, QueryOptions } from "../../request.ts"
 import { topKWarnings } from "./select-ann.ts"
@@ -41,6 +41,7 @@ import {
   decodeSortedPagingState,
   encodePagingState,
   encodeSortedPagingState,
+  invalidPagingState,
 } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { boundLimit, boundOffset } from "./select-limit.ts"
@@ -52,7 +53,6 @@ import type { SortPlan } from "./sort-records.ts"
 import { SortedPage } from "./sorted-page.ts"
 import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 import { storedPartitionKey } from "../../../data/ring/partition-key.ts"
-import { withWrapWarning, wrappedSums } from "../../functions/wrapped-sums.ts"
 import { KeyForecast } from "./key-forecast.ts"
 import { NullComparisonError } from "../../where/null-comparisons.ts"
 
@@ -269,12 +269,11 @@ export class SelectRun implements SourceReader, SourceSink, ReducibleSink {
       const [target] = this.#targets
       const { high, low } = tokenOf(state.key)
       // The paging state comes from the same statement with different token bounds.
-      if (target?.kind === "range" && !rangeContains(target.range, high, low))
-        throw new ProtocolError("Invalid value for the paging state")
+      if (target?.kind === "range" && !rangeContains(target.range, high, low)) throw invalidPagingState()
       return
     }
     const index = this.#targets.findIndex((target) => target.kind === "key" && target.key.equals(state.key))
-    if (index < 0) throw new ProtocolError("Invalid value for the paging state")
+    if (index < 0) throw invalidPagingState()
     this.#target = state.clustering === null ? index + 1 : index
     if (state.clustering === null) this.#hasPosition = false
   }
@@ -446,19 +445,12 @@ export class SelectRun implements SourceReader, SourceSink, ReducibleSink {
 
   result(): ReturnType<Select["result"]> {
     const page = this.#page
-    const wraps = wrappedSums()
     const count = page.finish(!this.#stopped)
-    if (page.hasWrappedSum || wrappedSums() > wraps) this.warnOfWrappedSum()
     const pagingState = this.#stopped ? this.#pagingState(count) : this.#stateAfterAllRows(count)
     const rows = page.rows()
     const sortedRows = this.#sorter?.rowsAdded ?? 0
     this.#release(this)
     return { metadata: this.#definition.metadata, count, rows, pagingState, warnings: this.#warnings, sortedRows }
-  }
-
-  warnOfWrappedSum(): void {
-    const { table, standIn } = this.#definition
-    if (standIn?.isLookup === true) this.#warnings = withWrapWarning(this.#warnings, table)
   }
 
   #stateAfterAllRows(count: number): Buffer | null {

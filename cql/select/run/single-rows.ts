@@ -11,7 +11,6 @@ import { RowReader } from "./select-row-reader.ts"
 export type Grouper = Omit<Groups, "merge">
 
 export class SingleRows implements Grouper {
-  readonly hasWrappedSum = false
   takenOfPartition = 0
   readonly #reader: RowReader
   readonly #scope: Scope
