@@ -1,6 +1,7 @@
 // CREATE, ALTER and DROP TYPE. Descriptors embed the full definition of a user type wherever it is used, so altering a
 // type rewrites every table, type and function that uses it.
 import { shownFullName, shownName } from "../../data/schema/logical-schema.ts"
+import { isKeyByBytes } from "../../data/schema/key-forms.ts"
 import type { CqlType } from "../../data/types/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -129,10 +130,10 @@ function fieldsWith(
       `Cannot add new field ${field.name} to type ${type.name}: maximum number of fields reached`,
     )
   }
-  const inKeys = tablesWithKey(keyspace, type.name)
+  const inKeys = tablesPartitionedBy(keyspace, type.name)
   if (inKeys.length > 0) {
     throw new InvalidRequestError(
-      `Cannot add new field ${field.name} to user type ${keyspace.name}.${type.name} as the type is being used in the primary key by the following tables: ${inKeys.join(", ")}`,
+      `Cannot add new field ${field.name} of type ${typeNodeText(qualified(field.type, keyspace.name))} to user type ${keyspace.name}.${type.name} as the type is being used in partition key by the following tables: ${inKeys.join(", ")}`,
     )
   }
   return [...type.fields, added]
@@ -163,9 +164,18 @@ function inTuple(node: TypeNode): TypeNode {
   return node.kind === "user" ? { kind: "frozen", type: node } : node
 }
 
-function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
-  const uses = (table: TableDescriptor): boolean =>
-    table.columns.some((column) => column.position >= 0 && referencesUserType(column.type, keyspace.name, type))
+/**
+ * A literal gains a null field, which changes its bytes, and therefore its partition. That does not hold for a view that is
+ * partitioned by the key form of the value, which omits trailing nulls. Clustering columns are compared by value.
+ */
+function tablesPartitionedBy(keyspace: KeyspaceDescriptor, type: string): string[] {
+  const uses = ({ columns, view }: TableDescriptor): boolean =>
+    columns.some(
+      (column) =>
+        isKeyByBytes(column) &&
+        view?.equalForms?.joined.includes(column.id) !== true &&
+        referencesUserType(column.type, keyspace.name, type),
+    )
   return [...new Set(keyspace.tables.filter(uses).map(shownFullName))]
 }
 

@@ -6,6 +6,7 @@ import {
   type TypeOperations,
   type UdtValue,
   type ValueComparator,
+  compareBytes,
   compareEmpty,
   int32At,
 } from "./operations.ts"
@@ -102,7 +103,10 @@ function tupleComparator(types: readonly ValueComparator[]): ValueComparator {
       aAt += aSize
       bAt += bSize
     }
-    return hasField(a, aAt, aTo) ? 1 : hasField(b, bAt, bTo) ? -1 : 0
+    const aHasMore = hasField(a, aAt, aTo)
+    const bHasMore = hasField(b, bAt, bTo)
+    // Both have more only if ALTER TYPE has added fields since a read began. A value must then still equal itself.
+    return aHasMore && bHasMore ? compareBytes(a, aAt, aTo, b, bAt, bTo) : Number(aHasMore) - Number(bHasMore)
   }
 }
 

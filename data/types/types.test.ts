@@ -408,3 +408,11 @@ test("IP addresses are parsed and formatted", () => {
   ])
     expect([text, parseInet(text)]).toEqual([text, null])
 })
+
+test("a user type from before ALTER TYPE tells apart values that differ only in an added field", () => {
+  const before: CqlType = { ...udt, fields: udt.fields.slice(0, 1) }
+  const values = [null, 1, 2].map((number) => encodeValue(udt, { street: "a", Number: number }))
+  for (const [i, a] of values.entries())
+    for (const [j, b] of values.entries())
+      expect(Math.sign(compareValues(before)(a, 0, a.length, b, 0, b.length))).toBe(Math.sign(i - j))
+})

@@ -77,8 +77,8 @@ export class Memtable {
   }
 
   /**
-   * Switches to a new schema and its comparator. The comparator can change: ALTER TYPE can add a field to a type that a
-   * secondary index's table clusters by, and later rows may differ only in that field.
+   * Switches to a new schema and its comparator. The comparator can change: ALTER TYPE can add a field to a type that the
+   * table clusters by, and later rows may differ only in that field.
    */
   setTable(table: TableSchema): void {
     this.table = table

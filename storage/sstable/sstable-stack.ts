@@ -50,7 +50,10 @@ export class SSTableStack {
   }
 
   order({ compareClustering }: TableSchema, reversed: boolean): ReadingOrder {
-    return (this.#orders[Number(reversed)] ??= new ReadingOrder(this.files, compareClustering, reversed))
+    // ALTER TYPE can change the comparator, and a read that began before it still has the old one.
+    const known = this.#orders[Number(reversed)]
+    if (known?.compareClustering === compareClustering) return known
+    return (this.#orders[Number(reversed)] = new ReadingOrder(this.files, compareClustering, reversed))
   }
 }
 
@@ -59,11 +62,11 @@ export class ReadingOrder {
   readonly files: readonly SSTable[]
   /** For each index, the last clustering of all files up to it. */
   readonly #reaches: Buffer[] = []
-  readonly #compare: CompareClustering
+  readonly compareClustering: CompareClustering
   readonly #reversed: boolean
 
   constructor(files: readonly SSTable[], compare: CompareClustering, reversed: boolean) {
-    this.#compare = compare
+    this.compareClustering = compare
     this.#reversed = reversed
     this.files = files
       .filter(({ minClustering }) => minClustering !== null)
@@ -81,7 +84,7 @@ export class ReadingOrder {
     return (this.#reversed ? sstable.minClustering : sstable.maxClustering) as Buffer
   }
   compare(a: Buffer, b: Buffer): number {
-    const order = this.#compare(a, 0, a.length, b, 0, b.length)
+    const order = this.compareClustering(a, 0, a.length, b, 0, b.length)
     return this.#reversed ? -order : order
   }
 
@@ -109,7 +112,7 @@ export class ReadingOrder {
   }
 
   #isBefore(clustering: Buffer, { prefix, side }: Bound): boolean {
-    const order = compareToBound(clustering, 0, clustering.length, prefix, side, this.#compare)
+    const order = compareToBound(clustering, 0, clustering.length, prefix, side, this.compareClustering)
     return this.#reversed ? order > 0 : order < 0
   }
 }
