@@ -40,16 +40,8 @@ function extendedPlan(input: DraftInput, request: Request): ViewDraft {
     // The statement names key columns, which the usual plan may wrap, pack or omit.
     const namesKey = input.showsKeyColumns !== true && (isGiven(statement) || request.listedColumns !== undefined)
     const plain = namesKey ? attempt(() => extendedPlan({ ...input, showsKeyColumns: true }, request)) : null
-    if (plain !== null) return plain
-    const apart = input.keepsEqualKeysApart
-      ? null
-      : attempt(() => extendedPlan({ ...input, keepsEqualKeysApart: true }, request))
-    if (apart === null) throw error
-    apart.warnings.push(
-      `Materialized view '${statement.view.name}' can have two keys for equal values, such as 0.0 and -0.0. ` +
-        "To avoid that, omit its PRIMARY KEY, or group a table whose partition key is joined in a subquery",
-    )
-    return apart
+    if (plain === null) throw error
+    return plain
   }
 }
 

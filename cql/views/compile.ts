@@ -52,7 +52,7 @@ import { isUniqueIn } from "./unique-keys.ts"
 import { checkListedColumns } from "./stored/listed-columns.ts"
 import { asksForTotals } from "./stored/maintenance.ts"
 import { lookupIn } from "../../data/views/stages.ts"
-import { withWrappersByValue } from "./stored/keys-by-value.ts"
+import { withLookupsByValue, withWrappersByValue } from "./stored/keys-by-value.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
 
 export interface Request extends Omit<Target, "schema" | "keyspace" | "id"> {
@@ -115,7 +115,6 @@ class Compilation implements Sources, Stages {
   readonly view: string
   readonly hidesKey: boolean
   readonly hasNullEntries: boolean
-  readonly equatesValues: boolean
   readonly showsKeyColumns: boolean
   readonly hasTotals: boolean
   readonly preview: DraftInput["preview"]
@@ -142,7 +141,6 @@ class Compilation implements Sources, Stages {
     this.view = request.statement.view.name
     this.hidesKey = !isGiven(request.statement) && input.showsKeyColumns !== true
     this.hasNullEntries = input.stagesNullKeys !== true
-    this.equatesValues = input.keepsEqualKeysApart !== true
     this.showsKeyColumns = input.showsKeyColumns === true
     this.hasTotals = asksForTotals(request.statement.properties)
     this.preview = input.preview
@@ -188,7 +186,9 @@ class Compilation implements Sources, Stages {
       const { plan, unselected, order } = new Binder(this, isDirect).view(lowering.lower(query))
       for (const time of this.#request.fixedTimes ?? []) resolver.text.replace(time, termCql(time))
       const shown = isGiven(key) ? "tokens" : "values"
-      const compiled = this.#withKeyForms(this.#emit(plan, key, false), shown)
+      const emitted = this.#emit(plan, key, false)
+      const views = withLookupsByValue(emitted.views, lookupIn(this.schema))
+      const compiled = this.#withKeyForms({ ...emitted, views }, shown)
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
       const view = compiled.views[0] as TableDescriptor
@@ -319,7 +319,7 @@ class Compilation implements Sources, Stages {
       throw compiled
     }
     assert(isBlock(plan), "a query is a union or one SELECT")
-    const keyed = plan instanceof Project ? withNullRows(plan, key, this) : { plan, key }
+    const keyed = plan instanceof Project ? withNullRows(plan, key) : { plan, key }
     const placed = place(keyed.plan, keyed.key, this, isStage)
     if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
     this.isReplanned = this.hasLastStage = true
@@ -350,7 +350,7 @@ class Compilation implements Sources, Stages {
   }
 
   #withKeyForms(compiled: CompiledView, shown: DriversKey): CompiledView {
-    const views = this.equatesValues ? withWrappersByValue(compiled.views, lookupIn(this.schema)) : compiled.views
+    const views = withWrappersByValue(compiled.views, lookupIn(this.schema))
     return { ...compiled, views: withBareKey(views, this.schema, shown) }
   }
 

@@ -27,8 +27,6 @@ export interface DraftInput {
   readonly newUuid: () => string
   /** Set to store every key that can be null in a stage. */
   readonly stagesNullKeys?: true
-  /** Set to leave 0.0 and -0.0 two keys, as in a view without a stamp (rewrite/equal-terms.ts). */
-  readonly keepsEqualKeysApart?: true
   /** Set to keep the columns of every key under their own names where that is possible, even if a plan without them is cheaper. */
   readonly showsKeyColumns?: true
   /** Set when an index of this view is compiled. */

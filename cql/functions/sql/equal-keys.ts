@@ -16,7 +16,8 @@ import { parseDocument } from "../json/parse-document.ts"
 import { unpackNullable } from "../../../data/types/collections.ts"
 import { NESTED_ZEROS, type SemanticRules, revised } from "../semantics.ts"
 import { isKeyByBytes } from "../../../data/schema/key-forms.ts"
-import type { TableSchema } from "../../../data/schema/schema.ts"
+import { keyFormOf } from "../../../data/types/key-form.ts"
+import type { ColumnDescriptor, TableSchema } from "../../../data/schema/schema.ts"
 
 export const EQUAL_KEY = "key$equal"
 
@@ -69,11 +70,13 @@ export function comparedForm(type: CqlType, rules: SemanticRules): ((value: Uint
 
 /** Whether two rows of the table can have primary keys that are equal in SQL. */
 export function hasEqualRowKeys({ partitionKey, clustering }: TableSchema): boolean {
-  const holdsDecimals = (type: CqlType): boolean =>
-    type.kind === "native" ? type.name === "decimal" : directParts(type).some(holdsDecimals)
-  return [...partitionKey, ...clustering].some(
-    (column) => holdsFloats(column.type) || (isKeyByBytes(column) && holdsDecimals(column.type)),
-  )
+  return [...partitionKey, ...clustering].some((column) => holdsFloats(column.type) || hasEqualEncodingsAsKeys(column))
+}
+
+/** Whether a table has two rows for two encodings of one value in this column, such as 1.5 and 1.50. */
+export function hasEqualEncodingsAsKeys(column: ColumnDescriptor): boolean {
+  const { type } = column
+  return isKeyByBytes(column) && keyFormOf(type) !== null && !(type.kind === "tuple" && type.isWrapper === true)
 }
 
 /** A wrapper does not count, because it is a key already. */

@@ -8,6 +8,7 @@ import { type JoinKey, isSameExpression, joinKeys, unjoinedKeyColumns } from "..
 import type { Rows } from "../place/layout.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
+import { isKeyName, wrappedIn } from "../plan/nullable-keys.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
 import { type JoinWhere, joinWhere } from "./join-where.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -80,14 +81,17 @@ function checkOuterClustering({ clustering, where }: JoinDefinition, join: Join)
 
 function suggestedKey(keys: readonly JoinKey[], outputs: readonly Output[], join: Join): string {
   const names: string[] = []
+  const clustering = unjoinedKeyColumns(join, keys).map(({ fullName }) => fullName)
   for (const { expressions } of keys) {
     const usable = expressions.filter((_, side) => !join.isOuter(side))
     const plain = usable.find(({ kind }) => kind === "column")
     const selected = outputs.find(({ node: expression }) => usable.some((node) => isSameExpression(node, expression)))
+    // A statement names the value, and not the wrapper that the compiler has added for it.
+    const value = selected !== undefined && isKeyName(selected.name) ? wrappedIn(selected.node) : null
     if (plain !== undefined) names.push(qualifiedCql(plain))
-    else if (selected !== undefined) names.push(quoteIdentifier(selected.name))
+    else if (value?.kind === "column" && !clustering.includes(value.name)) names.push(qualifiedCql(value))
+    else if (selected !== undefined && value === null) names.push(quoteIdentifier(selected.name))
     else return "Omit PRIMARY KEY to have it derived"
   }
-  const clustering = unjoinedKeyColumns(join, keys).map(({ fullName }) => fullName)
   return `Try: PRIMARY KEY (${[`(${names.join(", ")})`, ...clustering].join(", ")})`
 }

@@ -4,13 +4,12 @@
 // of the join's key: joined expressions, then columns of each table in the order of FROM. A term that the prefix
 // DETERMINES has one value for all rows with that prefix. It needs no place in the key, and so may be null.
 import { keyFormOf } from "../../../data/types/key-form.ts"
-import { typeName } from "../../../data/types/type-name.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { checkedType } from "../../expressions/computation.ts"
 import { columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { joinKeys } from "../bind/join-keys.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
-import { PRACTICALLY_UNIQUE } from "../stored/rules.ts"
+import { hasEqualEncodingsAsKeys } from "../../functions/sql/equal-keys.ts"
 import type { Misfit } from "./layout.ts"
 
 /** Expressions use full names. Methods throw InvalidRequestError. */
@@ -94,7 +93,7 @@ export class JoinPrefix {
           `because its rows are sorted by the primary key of ${join.aliases[nextSide]} first: ` +
             `${verb} by columns of one table, and name that table first in FROM`,
         )
-      if (term.kind === "column" && isComparedByBytes(join.named(term.name)))
+      if (term.kind === "column" && hasEqualEncodingsAsKeys(join.named(term.name).column))
         return because(`a partition key column in which 1.5 and 1.50 differ: write coalesce(${text}, ${text})`)
       nextSide = side
     }
@@ -117,12 +116,4 @@ export class JoinPrefix {
   #isKnown({ fullName }: JoinColumn): boolean {
     return this.#known.has(expressionCql(columnNode(fullName)))
   }
-}
-
-function isComparedByBytes({ column: { kind, type, isApart } }: JoinColumn): boolean {
-  return (
-    (kind === "partition_key" || isApart === true) &&
-    keyFormOf(type) !== null &&
-    !PRACTICALLY_UNIQUE.has(typeName(type))
-  )
 }

@@ -84,10 +84,10 @@ export function needsStage(input: Operator, consumer: Consumer): boolean {
 /** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
 export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
   if (plan instanceof Aggregate && plan.needsNullGroups) {
-    const grouped = withNullGroups(withEqualArguments(plan, stages), key, stages)
+    const grouped = withNullGroups(withEqualArguments(plan), key, stages)
     return place(grouped.plan, grouped.key, stages, isStage)
   }
-  const block = withEqualJoinKeys(withJoinedLengths(merged(plan, stages.expansions)), stages)
+  const block = withEqualJoinKeys(withJoinedLengths(merged(plan, stages.expansions)))
   const keyed =
     block instanceof Window
       ? withKeyTerms(block, stages)

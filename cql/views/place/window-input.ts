@@ -14,9 +14,9 @@ import { type Ranking, Window, replacedRanking } from "../plan/window.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { type Store, overStoredRows } from "./split.ts"
-import { type EqualityRules, equalTerm, hasEqualValues } from "../rewrite/equal-terms.ts"
+import { equalTerm, hasEqualValues } from "../rewrite/equal-terms.ts"
 
-interface Stages extends EqualityRules {
+interface Stages {
   readonly store: Store
   readonly showsKeyColumns: boolean
 }
@@ -29,23 +29,23 @@ export function withKeyTerms(written: Window, stages: Stages): Block {
   const isPlain = ranking.isGeneral !== true && rankLimit(qualify, ranking.function).limit !== undefined
   const needsWrapper = (term: Selectable): boolean =>
     canBeNull(term, filterOf(written)) ||
-    hasEqualValues(term, filterOf(written), stages) ||
+    hasEqualValues(term, filterOf(written)) ||
     hasIntervals(term, filterOf(written))
   if (isPlain && stages.showsKeyColumns && !written.terms.some(needsWrapper))
     return written.withRanking({ ...ranking, isWrapped: true })
-  const window = written.withRanking(wrapped(ranking, filterOf(written), stages))
+  const window = written.withRanking(wrapped(ranking, filterOf(written)))
   const source = sourceOf(window)
   if (source instanceof Aggregate || source instanceof Window) return overStoredBlock(window, source, store)
   // Each branch of a union has its own columns, so the merged rows have none for the functions to read.
   return !isPlain && scanOf(source).branches.length > 0 ? overStoredRows(window, store, window.terms) : window
 }
 
-function wrapped(ranking: Ranking, input: Filter, rules: EqualityRules): Ranking {
+function wrapped(ranking: Ranking, input: Filter): Ranking {
   const { partitionBy, orderBy } = ranking
   const keyOf = (term: Selectable, isSorted: boolean, isNullLeast: boolean): Selectable => {
-    const equal = equalTerm(term, input, rules)
+    const equal = equalTerm(term, input)
     const node = isSorted ? sortedTerm(equal, input) : equal
-    const needsWrapper = canBeNull(node, input) || (equal === term && hasEqualValues(term, input, rules))
+    const needsWrapper = canBeNull(node, input) || (equal === term && hasEqualValues(term, input))
     return needsWrapper ? nullableKey(node, isNullLeast) : node
   }
   const isLong = partitionBy.length + orderBy.length > MAX_NEW_KEY_COLUMNS

@@ -3,7 +3,7 @@
 import type { Aggregate } from "../plan/aggregate.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "./merge.ts"
 import type { CqlType } from "../../../data/types/cql-type.ts"
-import { EQUAL_KEY, equalKeyForm, isFloatingType } from "../../functions/sql/equal-keys.ts"
+import { EQUAL_KEY, equalKeyForm, hasEqualEncodingsAsKeys, isFloatingType } from "../../functions/sql/equal-keys.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import type { Operator, Replace } from "../plan/operator.ts"
@@ -11,30 +11,24 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { type SortedCall, isSortedCall, splitCall, withSortedArgument } from "../../expressions/sorted-calls.ts"
 import { allOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { callNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
-import { comparedKeys, isSameExpression, joinKeys } from "../bind/join-keys.ts"
+import { comparedKeys, isAmong, isSameExpression, joinKeys } from "../bind/join-keys.ts"
 import { directParts } from "../../values/types.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import { nullableKey, wrappedIn } from "../plan/nullable-keys.ts"
 import { sqlTypeName } from "../../values/json-type.ts"
 import { sqlTypeOver } from "./sorted-terms.ts"
 import { withSpanOf } from "../../language/source-spans.ts"
-import { isKeyByBytes } from "../../../data/schema/key-forms.ts"
-
-export interface EqualityRules {
-  /** False under 'cql', and for a definition that is possible only if 0.0 and -0.0 are two keys. */
-  readonly equatesValues: boolean
-}
 
 /** Whether the term has equal values that a key would tell apart. */
-export function hasEqualValues(node: Selectable, input: Operator, { equatesValues }: EqualityRules): boolean {
-  const type = equatesValues ? sqlTypeOver(node, input) : null
+export function hasEqualValues(node: Selectable, input: Operator): boolean {
+  const type = sqlTypeOver(node, input)
   return type !== null && equalKeyForm(type) !== null
 }
 
 /** Returns what the wrapper of a term must hold. */
-export function equalTerm(node: Selectable, input: Operator, rules: EqualityRules): Selectable {
+export function equalTerm(node: Selectable, input: Operator): Selectable {
   const isDone = node.kind === "function" && node.name.name === EQUAL_KEY
-  if (isDone || !hasEqualValues(node, input, rules) || isFloatingType(sqlTypeOver(node, input) as CqlType)) return node
+  if (isDone || !hasEqualValues(node, input) || isFloatingType(sqlTypeOver(node, input) as CqlType)) return node
   return callNode(EQUAL_KEY, [withoutParentheses(node)])
 }
 
@@ -47,9 +41,9 @@ export function hasJsonb(node: Selectable, input: Operator): boolean {
 }
 
 /** Returns the aggregate with equal keys as the arguments of DISTINCT and mode(), or the same object if it needs none. */
-export function withEqualArguments(aggregate: Aggregate, rules: EqualityRules): Aggregate {
+export function withEqualArguments(aggregate: Aggregate): Aggregate {
   const input = filterOf(aggregate)
-  const isAffected = (node: Selectable): boolean => hasEqualValues(node, input, rules)
+  const isAffected = (node: Selectable): boolean => hasEqualValues(node, input)
   const keyOf = (node: Selectable): Selectable => {
     if (!isAffected(node)) return node
     return node.kind === "tuple" ? { ...node, elements: node.elements.map(keyOf) } : callNode(EQUAL_KEY, [node])
@@ -67,13 +61,13 @@ export function withEqualArguments(aggregate: Aggregate, rules: EqualityRules): 
 }
 
 /** Returns the block with its join keys compared by value, or the same object if they are. */
-export function withEqualJoinKeys(block: Block, rules: EqualityRules): Block {
+export function withEqualJoinKeys(block: Block): Block {
   const join = sourceOf(block)
-  if (!(join instanceof Join) || !rules.equatesValues) return block
-  const wrapped = (node: Selectable): Selectable => nullableKey(equalTerm(wrappedIn(node) ?? node, join, rules))
+  if (!(join instanceof Join)) return block
+  const wrapped = (node: Selectable): Selectable => nullableKey(equalTerm(wrappedIn(node) ?? node, join))
   const isAffected = (node: Selectable): boolean =>
     wrappedIn(node) === null
-      ? hasEqualValues(node, join, rules) || isDecimalPartitionKey(node, join)
+      ? hasEqualValues(node, join) || isComparedByBytes(node, join)
       : !isSameExpression(wrapped(node), node)
   const affected = joinKeys(whereOf(block), join)
     .keys.filter(({ expressions }) => expressions.some(isAffected))
@@ -91,6 +85,14 @@ export function withEqualJoinKeys(block: Block, rules: EqualityRules): Block {
   return block.over([Filter.of(new Join(join.inputs, sides), rewritten(whereOf(block), false))], (node) => node)
 }
 
+/** Whether the term is a join key that `withEqualJoinKeys` wraps, because another side holds it in its partition key. */
+export function isWrappedJoinKey(node: Selectable, block: Block): boolean {
+  const join = sourceOf(block) as Join
+  return joinKeys(whereOf(block), join).keys.some(
+    ({ expressions }) => isAmong(node, expressions) && expressions.some((each) => isComparedByBytes(each, join)),
+  )
+}
+
 function ofSortedCall(call: SortedCall, keyOf: Replace): Selectable | null {
   if ((call.orderBy ?? call.arguments).length !== 1) return null
   const { value, conditions } = splitCall(call)
@@ -100,8 +102,9 @@ function ofSortedCall(call: SortedCall, keyOf: Replace): Selectable | null {
 }
 
 /** A table's own partition key is compared by bytes. */
-function isDecimalPartitionKey(node: Selectable, join: Join): boolean {
-  return node.kind === "column" && isKeyByBytes(join.named(node.name).column) && hasDecimals(node, join)
+function isComparedByBytes(node: Selectable, join: Join): boolean {
+  const column = node.kind === "column" ? join.named(node.name).column : null
+  return column !== null && hasEqualEncodingsAsKeys(column)
 }
 
 /** A wrapper does not count, because it has been made a key already. */

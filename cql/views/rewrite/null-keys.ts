@@ -15,7 +15,7 @@ import { hasIntervals, sqlTypeOver } from "./sorted-terms.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { aggregating } from "./bare-columns.ts"
 import { type Block, type Source, filterOf, isBlock, sourceOf } from "./merge.ts"
-import { type EqualityRules, equalTerm, hasDecimals, hasEqualValues, hasJsonb } from "./equal-terms.ts"
+import { isWrappedJoinKey, equalTerm, hasDecimals, hasEqualValues, hasJsonb } from "./equal-terms.ts"
 import { hasEqualRowKeys, isFloatingType } from "../../functions/sql/equal-keys.ts"
 
 /** A view's key can add four columns to that of its table, and count(DISTINCT) needs one of them. */
@@ -26,7 +26,7 @@ export interface Keyed<Plan> {
   readonly key: Key
 }
 
-export interface GroupRules extends EqualityRules {
+export interface GroupRules {
   readonly view: string
   /** Whether the view is created with totals, which cannot have a min(). */
   readonly hasTotals: boolean
@@ -35,11 +35,11 @@ export interface GroupRules extends EqualityRules {
 /** Returns an Aggregate in which nulls form groups. Throws InvalidRequestError. */
 export function withNullGroups(aggregate: Aggregate, given: Key, rules: GroupRules): Keyed<Aggregate> {
   const [filter, source] = [filterOf(aggregate), sourceOf(aggregate) as Source]
-  const equal = (node: Selectable): Selectable => equalTerm(node, filter, rules)
+  const equal = (node: Selectable): Selectable => equalTerm(node, filter)
   const losesValue = (node: Selectable): boolean =>
-    hasIntervals(node, filter) || (rules.equatesValues && !rules.hasTotals && hasJsonb(node, filter))
+    hasIntervals(node, filter) || (!rules.hasTotals && hasJsonb(node, filter))
   const taken = new Set([...aggregate.names, ...source.names])
-  const kept = aggregate.keys.filter(({ node }) => isGiven(given) || !isDetermined(node, aggregate, rules))
+  const kept = aggregate.keys.filter(({ node }) => isGiven(given) || !isDetermined(node, aggregate))
   const added = kept.filter(
     ({ node }) => source instanceof Join || !isAmong(node, rowKeyOf(source.table).map(columnNode)),
   )
@@ -47,7 +47,7 @@ export function withNullGroups(aggregate: Aggregate, given: Key, rules: GroupRul
   const wrapped = new Map<string, Output>()
   const keys = kept.flatMap(({ name, node, ...rest }): Output[] => {
     if (packed.some((each) => each.name === name)) return []
-    if (!needsWrapping(node, filter) && !hasEqualValues(node, filter, rules)) return [{ name, node, ...rest }]
+    if (!needsWrapping(node, filter) && !hasEqualValues(node, filter)) return [{ name, node, ...rest }]
     wrapped.set(name, { name: takeName(keyNameOf(name), "group", taken), node: nullableKey(equal(node)) })
     return [wrapped.get(name) as Output]
   })
@@ -73,12 +73,12 @@ export function withNullGroups(aggregate: Aggregate, given: Key, rules: GroupRul
 }
 
 /** Returns a Project that has all its rows under the given key. */
-export function withNullRows(plan: Project, written: Key, rules: EqualityRules): Keyed<Project> {
+export function withNullRows(plan: Project, written: Key): Keyed<Project> {
   if (!isGiven(written)) return { plan, key: written }
   const { block: project, key: given } = withKeyColumns(plan, written)
   const { partitionKey, clustering } = given.primaryKey
   const taken = new Set(project.names)
-  const isByValue = (output: Output): boolean => rules.equatesValues && hasEqualKeys(output, project, partitionKey)
+  const isByValue = (output: Output): boolean => hasEqualKeys(output, project, partitionKey)
   const wrapped = new Map(
     project.outputs
       .filter(({ name }) => [...partitionKey, ...clustering].includes(name))
@@ -111,7 +111,8 @@ function hasEqualKeys({ name, node }: Output, project: Project, partitionKey: re
   const source = sourceOf(project)
   const type = sqlTypeOver(node, source)
   if (type === null) return false
-  if (source instanceof Join) return isFloatingType(type) && partitionKey.includes(name)
+  if (source instanceof Join)
+    return partitionKey.includes(name) && (isFloatingType(type) || isWrappedJoinKey(node, project))
   if (!isBlock(source) && isAmong(node, rowKeyOf((source as Source).table).map(columnNode))) return false
   return isFloatingType(type) || (partitionKey.includes(name) && hasDecimals(node, source))
 }
@@ -121,13 +122,13 @@ function needsWrapping(node: Selectable, input: Operator): boolean {
 }
 
 /** Whether the term can be null, and reads only a table whose whole key is among the other terms. */
-function isDetermined(term: Selectable, aggregate: Aggregate, { equatesValues }: EqualityRules): boolean {
+function isDetermined(term: Selectable, aggregate: Aggregate): boolean {
   const source = sourceOf(aggregate) as Source
   const others = nodesOf(aggregate.keys).filter((node) => node !== term)
   if (columnsIn(term).length === 0 || !canBeNull(term, filterOf(aggregate))) return false
   const tables =
     source instanceof Join ? source.sidesOf(term).flatMap((side) => source.tables[side] ?? []) : [source.table]
-  if (equatesValues && tables.some(hasEqualRowKeys)) return false
+  if (tables.some(hasEqualRowKeys)) return false
   if (source instanceof Join) return source.sidesOf(term).every((side) => coversKey(others, side, source))
   const { table } = source
   return (

@@ -13,6 +13,7 @@ import type {
   ViewEqualForms,
   ViewGroups,
 } from "../../../data/schema/schema.ts"
+import type { CqlType } from "../../../data/types/cql-type.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { hiddenName } from "../../catalog/columns.ts"
 import type { TableLookup } from "../../../data/views/stages.ts"
@@ -82,6 +83,31 @@ export function joinedColumnsWithForms(sides: readonly Side[]): { byValue: Colum
     .map(({ id }) => id)
   const isByBytes = (id: ColumnId): boolean => sides.some((side) => holdsPartitionKey(side, id))
   return { byValue: ids.filter((id) => !isByBytes(id)), byBytes: ids.filter(isByBytes) }
+}
+
+/**
+ * Returns a plain view in which a lookup by key finds all encodings of a value. Other views group or join their keys by
+ * value already.
+ */
+export function withLookupsByValue(views: TableDescriptor[], byId: TableLookup): TableDescriptor[] {
+  const table = views[0] as TableDescriptor
+  const { groups, join, ranking, union, baseTable } = table.view as ViewDescriptor
+  if ((groups ?? join ?? ranking ?? union) !== undefined) return views
+  const side = { rows: table, base: byId(baseTable) }
+  const byBytes = table.columns.filter(
+    ({ id, kind, type, hidden }) =>
+      (kind === "partition_key" || (kind === "clustering" && holdsPartitionKey(side, id))) &&
+      hidden === null &&
+      needsKeyForm(type),
+  )
+  const count = byBytes.reduce((most, { id }) => Math.max(most, id + 1), 0)
+  if (count === 0) return views
+  return views.with(0, withKeyPrefixByValue(table, side.base, count, "source"))
+}
+
+/** A key form doubles the cost of an update. Drivers encode a boolean in only one way, and a read looks up both zeros. */
+function needsKeyForm(type: CqlType): boolean {
+  return keyFormOf(type) !== null && !isWrapperType(type) && !["boolean", "float", "double"].includes(typeName(type))
 }
 
 /** Returns a plain view, or the branches of a union, with the wrappers in the partition key compared by value. */

@@ -4,19 +4,13 @@
 // The current rules are expressed as a transformation of a finished descriptor, which CREATE applies last. A stored view
 // follows earlier rules exactly if the transformation changes it.
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../../data/schema/schema.ts"
-import { typeName } from "../../../data/types/type-name.ts"
+import { InvalidRequestError } from "../../errors.ts"
 import { refuseStaticCondition } from "./source.ts"
 import { joinedColumnsWithForms, withGroupsByValue, withPartitionKeyByValue } from "./keys-by-value.ts"
 import { isCassandraView } from "../plan/cassandra-views.ts"
 import { hasNonFrozenFilter, ignoredColumns, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./dependencies.ts"
 import { joinSides } from "../../../data/views/join-sides.ts"
-
-/**
- * Types for which a join that compares bytes gets no warning. Their only equal values with different bytes are NaNs and
- * boolean bytes above 1, which are rare.
- */
-export const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
  * Returns the view and its hidden parts under the current rules. Parts that
@@ -49,7 +43,10 @@ export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescr
  */
 export function checkRules(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {
   const view = table.view as ViewDescriptor
-  if (view.join !== undefined) return joinWarnings(keyspace, table)
+  if (view.join !== undefined) {
+    refuseJoinByBytes(keyspace, table)
+    return []
+  }
   const base = tableWithId(keyspace, view.baseTable)
   const ignored = ignoredColumns(table, base)
   if (ignored.length === 0) return []
@@ -82,17 +79,17 @@ export function checkAlteredRules(
   ]
 }
 
-function joinWarnings(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {
+/** The compiler wraps such join keys (rewrite/equal-terms.ts), so this is the last defence. */
+function refuseJoinByBytes(keyspace: KeyspaceDescriptor, table: TableDescriptor): void {
   const difference = joinByBytes(keyspace, table)
-  return difference === null ? [] : [`Materialized view ${table.keyspace}.${table.name} ${difference}`]
+  if (difference !== null)
+    throw new InvalidRequestError(`Cannot create materialized view '${table.name}', because it ${difference}`)
 }
 
-/** Says that the join misses rows whose keys are equal in value, or returns null if it does not. */
+/** Says that the join misses rows whose keys are equal in value, or returns null. Only earlier releases store such joins. */
 export function joinByBytes(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
   const { byBytes } = joinedColumns(keyspace, table)
-  const columns = (table.view?.join?.columns ?? []).filter(
-    ({ id, type }) => byBytes.includes(id) && !PRACTICALLY_UNIQUE.has(typeName(type)),
-  )
+  const columns = (table.view?.join?.columns ?? []).filter(({ id }) => byBytes.includes(id))
   if (columns.length === 0) return null
   return (
     `joins ${namesOf(columns)} with a partition key, which is ` +
