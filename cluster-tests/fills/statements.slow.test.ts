@@ -202,3 +202,16 @@ test("recomputing a range needs the permissions for the levels above too", async
     "has no ALTER permission on <table ks.days>",
   )
 })
+
+test("a replacement must repeat fills, or end the filling on purpose", async () => {
+  const session = await FillSession.open({ nodes: 1 })
+  await session.fillHours()
+  const replace = `CREATE OR REPLACE MATERIALIZED VIEW k.open_hours AS ${HOURLY}`
+  expect(await session.refusal(replace)).toBe(
+    "Cannot replace materialized view open_hours, because table hours would get no more history: " +
+      "repeat fills = {'table': 'hours', 'until': '6h'}, or write fills = {} to stop filling",
+  )
+  await session.run(`${replace} WITH fills = {}`)
+  await session.wait()
+  expect(await described(session, "open_hours")).not.toContain("fills")
+})

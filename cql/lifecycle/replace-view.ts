@@ -19,7 +19,7 @@ import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { type DdlContext, resolvedFor, requireExtensions } from "../schema/ddl-context.ts"
 import { withViewIndex } from "../schema/view-indexes.ts"
 import { lookupOf, versionOf, withDependents } from "../views/stored/dependencies.ts"
-import { maintenanceTexts } from "../views/stored/maintenance.ts"
+import { fillsText, maintenanceTexts } from "../views/stored/maintenance.ts"
 import {
   type Version,
   asCopy,
@@ -61,6 +61,12 @@ export function replaceView(
       const created = findTable(findKeyspace(next, view.keyspace), view.name) as TableDescriptor
       if (created.uuid !== view.uuid && statement.properties.some(({ name }) => name === "id"))
         throw refusal(view, "its ID cannot change")
+      const fills = view.view?.fills
+      if (fills !== undefined && !statement.properties.some(({ name }) => name === "fills"))
+        throw refusal(
+          view,
+          `table ${fills.table} would get no more history: repeat ${fillsText(fills)}, or write fills = {} to stop filling`,
+        )
       return { next, warnings: [...warnings, ...lostOptions(statement, view, created)] }
     })
   }

@@ -116,7 +116,7 @@ export function maintenanceTexts(table: TableDescriptor): string[] {
   return texts
 }
 
-function fillsText({ table, afterSeconds, untilSeconds }: ViewFills): string {
+export function fillsText({ table, afterSeconds, untilSeconds }: ViewFills): string {
   const after = afterSeconds === undefined ? "" : `, 'after': '${secondsText(afterSeconds)}'`
   return `fills = {'table': '${table}'${after}, 'until': '${secondsText(untilSeconds)}'}`
 }
