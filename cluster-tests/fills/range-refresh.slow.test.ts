@@ -69,7 +69,9 @@ describe.each(["", "AND aggregation = 'entries'"])("with the options '%s'", (opt
     expect(await session.refresh(`hour >= ${at(0)} AND hour < ${at(4)}`)).toEqual(did(1, 0, 3))
     expect(await session.totals()).toEqual([...HISTORY, "b 2 10"])
     const listed = await session.listed()
-    expect(listed.slice(0, 2)).toEqual([expect.stringMatching(/^-\d+ 0 unverified$/), "2 3 unverified"])
+    // Hour 1 has no readings any more. It is listed only if the default TTL or a known loss does not explain that.
+    const expected = using === "" ? [/^-\d+ 1 unverified$/, /^2 3 unverified$/] : [/^-\d+ 3 unverified$/]
+    expect(listed.slice(0, 2)).toEqual(expected.map((line) => expect.stringMatching(line)))
   })
 
   test("an open bucket of the first build stays listed, because the view deletes none of its rows", async () => {

@@ -61,8 +61,8 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
     name: "refresh-trusts-expired-buckets",
     description: "A refresh of a time range overwrites rows whose readings have partly expired.",
     file: "coordinator/views/fills/refresh-pages.ts",
-    right: "const isIntact = mayCorrect && startMs >= intactMs && !isExpiring(position)",
-    wrong: "const isIntact = true",
+    right: '(loss ?? "corrected")',
+    wrong: '"corrected"',
     test: ["cluster-tests/fills/generated.slow.test.ts", "filled tables"],
   },
 ]

@@ -14,7 +14,13 @@ export interface RefreshRange {
 }
 
 /** Numbers of rows. The names are those of columns of system_views.view_jobs. */
-export type RangeCounts = Readonly<Record<"checked" | "added" | "corrected" | "left_alone", number>>
+export interface RangeCounts extends Readonly<Record<"checked" | "added" | "corrected" | "left_alone", number>> {
+  /** Why rows were left alone. It is no column, and release 0.8.0 does not set it. */
+  readonly causes?: readonly LeftCause[]
+}
+
+/** Why a refresh leaves a row alone. The first five say why its bucket is not known to be intact. */
+export type LeftCause = "old" | "changed" | "expired" | "joined" | "unrecorded" | "groupless" | "imported" | "failing"
 
 export interface RangeProgress {
   /** Names the views and truncations under which the levels were compared. If it changes, the job starts over. */
@@ -32,9 +38,9 @@ export interface RefreshLevel {
   /** The buckets from this one to `toMs` were open, and are left to the stage. */
   readonly closedMs: number
   readonly toMs: number
-  /** The buckets that must stay listed if they are. */
+  /** The buckets that are listed when the job ends. */
   readonly doubted: readonly ListedInterval[]
-  /** The first bucket with a group whose rows show no short TTL, or null if there is none. */
+  /** The first intact bucket with a group, or null if there is none. */
   readonly oldestMs: number | null
 }
 

@@ -20,15 +20,15 @@ export function hasDead(bytes: Buffer, at: number, before: number): boolean {
 
 /**
  * Calls `visit` with each timestamp in the row and the matching local deletion time or expiry, in seconds. `second` is
- * Infinity for data that is neither a tombstone nor expiring.
+ * Infinity for data that is neither a tombstone nor expiring. `isExpiry` tells an expiry from a deletion.
  */
 export function visitTimes(
   bytes: Buffer,
   at: number,
-  visit: (high: number, low: number, second: number) => void,
+  visit: (high: number, low: number, second: number, isExpiry: boolean) => void,
 ): void {
-  const one = (from: number, second: number): void =>
-    visit(bytes.readInt32BE(from), readUint32(bytes, from + 4), second)
+  const one = (from: number, second: number, isExpiry = false): void =>
+    visit(bytes.readInt32BE(from), readUint32(bytes, from + 4), second, isExpiry)
   const flags = itemFlags(bytes, at)
   if ((flags & FLAG.simple) !== 0) {
     one(simpleTimestampAt(bytes, at), Number.POSITIVE_INFINITY)
@@ -36,7 +36,8 @@ export function visitTimes(
   }
   let to = clusteringEnd(bytes, at)
   if ((flags & FLAG.marker) !== 0) {
-    one(to, readUint32(bytes, to + 12) || Number.POSITIVE_INFINITY)
+    const expiresAt = readUint32(bytes, to + 12)
+    one(to, expiresAt || Number.POSITIVE_INFINITY, expiresAt !== 0)
     to += 16
   }
   if ((flags & FLAG.deletion) !== 0) {
@@ -61,6 +62,7 @@ export function visitTimes(
         : kind === CELL_KIND.tombstone
           ? readUint32(bytes, to + 11)
           : Number.POSITIVE_INFINITY,
+      kind === CELL_KIND.expiring,
     )
     to += kind === CELL_KIND.expiring ? 19 : kind === CELL_KIND.tombstone ? 15 : 11
     to = skipPath(bytes, to, kindByte)

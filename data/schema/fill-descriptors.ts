@@ -1,6 +1,7 @@
 // The stored forms of a filling view and of its table (fills.ts). They are serialized as JSON; property names are part of
 // the format.
 import type { Computation } from "./column-descriptor.ts"
+import type { Expiries } from "../views/bucket-lifetimes.ts"
 import type { ListedInterval } from "../views/listed-intervals.ts"
 import type { ColumnId, Epoch, TableId } from "./schema-ids.ts"
 
@@ -48,6 +49,8 @@ export interface FillRecord {
   readonly listed: readonly ListedInterval[]
   /** A stored record may lack it, until the leader revises the record. */
   readonly sources?: FillSources
+  /** Absent until the cluster is upgraded from release 0.8.0, which recorded none. No bucket is then known to be intact. */
+  readonly expiries?: Expiries
   /** The time of the backup that the record comes from, until a view has listed the time since. */
   readonly backupMs?: number
 }
@@ -58,6 +61,6 @@ export interface FillSources {
   readonly truncations: Readonly<Record<TableId, Epoch>>
   /** The age up to which their default TTLs let no row expire. Null means any age. */
   readonly reachSeconds: number | null
-  /** Earlier buckets may lack rows at any age, for example because those were truncated or had a shorter TTL. */
+  /** Earlier buckets may lack rows at any age, for example because those were truncated, or expired unrecorded. */
   readonly intactFromMs: number
 }

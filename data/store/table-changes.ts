@@ -18,6 +18,8 @@ export interface PartitionWrite {
    * deletion, a range deletion or a static cell. A caller that reads no static columns can have those left out.
    */
   clusterings(statics?: "withoutStatics"): Buffer[] | null
+  /** Calls `visit` with the offset of each encoded row, apart from the static one. */
+  visitRows(visit: (write: PartitionWrite, bytes: Buffer, at: number) => void): void
   /** Returns the timestamp of a write of single rows, if it has only one. */
   timestamp(): number | null
 }

@@ -9,7 +9,8 @@ export interface ListedInterval {
 
 /**
  * "lost": readings were truncated, or came after a restored backup. "behind": the buckets closed
- * while the view was behind. "unverified": they were computed when readings may have been gone. The first takes precedence.
+ * while the view was behind. "unverified": they were computed when readings may have been gone, or a refresh has left a
+ * row different. The first takes precedence.
  */
 const CAUSES = ["lost", "behind", "unverified"] as const
 

@@ -150,7 +150,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
     regular: {
       cause: [
         TEXT,
-        "`unverified` if the buckets were computed when readings may have been gone, `behind` if they closed while the view was behind, or `lost` after a `TRUNCATE` or a restore.",
+        "`unverified` if the buckets were computed when readings may have been gone or a refresh has left a row different, `behind` if they closed while the view was behind, or `lost` after a `TRUNCATE` or a restore.",
       ],
       ends_at: [TIMESTAMP, "Its end. It covers the buckets that start before this time."],
     },

@@ -57,6 +57,13 @@ export class TableListeners implements PartitionWrite {
     return clusterings
   }
 
+  visitRows(visit: (write: PartitionWrite, bytes: Buffer, at: number) => void): void {
+    const bytes = this.#bytes
+    const items = itemsAt(bytes, this.#update)
+    for (let left = readUint32(bytes, items), item = items + 4; left > 0; left--, item += itemSize(bytes, item))
+      if ((itemFlags(bytes, item) & (FLAG.range | FLAG.static)) === 0) visit(this, bytes, item)
+  }
+
   timestamp(): number | null {
     if (this.#timestamp !== undefined) return this.#timestamp
     const bytes = this.#bytes

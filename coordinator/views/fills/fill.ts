@@ -13,6 +13,7 @@ import { type GroupId, groupId, keyIn, prefixIn, rangeId, rangeIn } from "../sta
 import { type Difference, isAsWanted } from "../stages/row-differences.ts"
 import type { StageDeps } from "../stages/stage-deps.ts"
 import { type Failure, nextFailure } from "../stages/stage-failures.ts"
+import { ExpiryWatch } from "./expiry-watch.ts"
 import { OpenBuckets } from "./open-buckets.ts"
 import { WaitingGroups } from "./waiting-groups.ts"
 
@@ -27,6 +28,7 @@ export const FILLS: Fills = { create: (deps, view, table, stage) => new Fill(dep
 
 class Fill implements FillHooks {
   readonly open: OpenBuckets
+  readonly watch: ExpiryWatch
   /** Set while a load pauses the stage, because a load that was interrupted does not end by itself. */
   failure: Failure | null = null
   readonly #deps: StageDeps
@@ -42,6 +44,7 @@ class Fill implements FillHooks {
 
   constructor(deps: StageDeps, view: FillingView, table: TableSchema, stage: FillStage) {
     this.open = new OpenBuckets(deps, view, table)
+    this.watch = new ExpiryWatch(deps, view, table.id, stage)
     this.#deps = deps
     this.#view = view
     this.#table = table.id
@@ -68,10 +71,11 @@ class Fill implements FillHooks {
   }
 
   get saved(): SavedFill {
-    return { waiting: [this.#unopened.saved, this.#late.saved], missed: this.open.missed }
+    return { waiting: [this.#unopened.saved, this.#late.saved], missed: this.open.missed, watch: this.watch.saved }
   }
 
-  restore({ waiting, missed }: SavedFill): void {
+  restore({ waiting, missed, watch }: SavedFill): void {
+    this.watch.tick(watch)
     for (const groups of waiting) this.#unopened.restore(groups)
     for (const { fromMs, toMs } of missed) this.open.miss(fromMs, toMs)
   }
@@ -119,6 +123,7 @@ class Fill implements FillHooks {
   tick(isAwaited: boolean): void {
     const load = whyLoading(this.#deps.metadata.current().schema, this.#view)
     this.failure = load === null ? null : nextFailure(this.failure, load, this.#deps.clock.monotonicMs())
+    if (!isPaused(this.#deps.metadata.current().schema, this.#view)) this.watch.tick()
     const nowMs = this.#deps.time.nowMs()
     const maxMs = Math.min(1000 * this.#view.view.fills.bucket.lengthSeconds * MAX_COLLECT_FRACTION, MAX_COLLECT_MS)
     const periodMs = Math.min(1 + COLLECT_MS_PER_ROW * this.#rowsSinceLate, maxMs)

@@ -5,7 +5,7 @@ import { bucketsOf } from "../../../cql/fills/time-buckets.ts"
 import { wrongBucketWarning } from "../../../cql/fills/wrong-buckets.ts"
 import type { Reply } from "../../../cql/request.ts"
 import { secondsText } from "../../../cql/views/stored/refresh-option.ts"
-import { ByteReader, asBuffer } from "../../../data/support/bytes.ts"
+import { ByteReader } from "../../../data/support/bytes.ts"
 import {
   CLOSING_LEAD_MS,
   type FillingView,
@@ -14,19 +14,17 @@ import {
   fillingViews,
 } from "../../../data/views/fills.ts"
 import { mutationKey, visitMutation } from "../../../data/rows/mutation.ts"
-import { splitPartitionKey } from "../../../data/ring/partition-key.ts"
 import { CELL_KIND, type Row } from "../../../data/rows/row.ts"
-import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags } from "../../../data/rows/row-format.ts"
+import { FLAG, decodeRow, itemFlags } from "../../../data/rows/row-format.ts"
 import { hasDead } from "../../../data/rows/row-times.ts"
-import { componentEnd } from "../../../data/schema/comparator.ts"
-import type { ColumnSchema, Schema, SchemaDescriptor, TableId, TableSchema } from "../../../data/schema/schema.ts"
+import type { Schema, SchemaDescriptor, TableId, TableSchema } from "../../../data/schema/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { ClusterTime } from "../state/cluster-time.ts"
 import { closesAtMs } from "./closing-times.ts"
-import { timeIn } from "../../../cql/values/time-values.ts"
+import { readingTimeMs } from "./reading-time.ts"
 
 const WARNING_INTERVAL_MS = 60_000
 /** The wait before a closing misses the writes that are still in flight when it begins. */
@@ -43,9 +41,8 @@ interface Watcher {
   readonly filled: TableId
   /** The view, and those beneath it whose buckets the time passes. */
   readonly through: readonly FillingView[]
-  /** The table that is written, and its column with the time. */
+  /** The table that is written. */
   readonly table: TableSchema
-  readonly column: ColumnSchema
   readonly wrongBucket: string | null
 }
 
@@ -82,13 +79,16 @@ export class LateWrites {
   check(mutations: Buffer, reply: Pick<Reply, "warnings">): void {
     for (const reader = new ByteReader(mutations); reader.at < mutations.length;) {
       const start = reader.at
+      const partition = { key: (): Uint8Array => mutationKey(mutations.subarray(start)) }
       let watchers: readonly Watcher[] = []
       visitMutation(reader, {
         update: (table) => void (watchers = this.#watchers.get(table) ?? []),
         item: (bytes, from) => {
           if ((itemFlags(bytes, from) & (FLAG.range | FLAG.static)) !== 0) return
-          for (const watcher of watchers)
-            this.#checkRow(watcher, timeOf(watcher, bytes, start, from), bytes, from, reply)
+          for (const watcher of watchers) {
+            const { bucket } = (watcher.through.at(-1) as FillingView).view.fills
+            this.#checkRow(watcher, readingTimeMs(watcher.table, bucket, partition, bytes, from), bytes, from, reply)
+          }
         },
       })
     }
@@ -136,7 +136,7 @@ function watchersOf(schema: Schema, descriptor: SchemaDescriptor): ReadonlyMap<T
   const watchers = fillingViews(schema).flatMap((view) => {
     const found: Watcher[] = []
     for (let below: FillingView | null = view; below !== null;) {
-      const { source, column } = below.view.fills.bucket
+      const { source } = below.view.fills.bucket
       const table = schema.tableById(source) as TableSchema
       const filled = filledTableOf(schema, view).id
       found.push({
@@ -144,7 +144,6 @@ function watchersOf(schema: Schema, descriptor: SchemaDescriptor): ReadonlyMap<T
         filled,
         through: [...(found.at(-1)?.through ?? []), below],
         table,
-        column: table.columnById[column] as ColumnSchema,
         wrongBucket: wrongBucketWarning(view, descriptor),
       })
       below = fillingViewOf(schema, table)
@@ -152,23 +151,6 @@ function watchersOf(schema: Schema, descriptor: SchemaDescriptor): ReadonlyMap<T
     return found
   })
   return Map.groupBy(watchers, ({ table }) => table.id)
-}
-
-/** Returns NaN if the write lacks the time. `mutation` and `at` are the offsets of the mutation and of the row. */
-function timeOf({ table, column, through }: Watcher, bytes: Buffer, mutation: number, at: number): number {
-  const { perSecond } = (through.at(-1) as FillingView).view.fills.bucket
-  if (column.kind === "partition_key") {
-    const values = splitPartitionKey(table.partitionKey.length, mutationKey(bytes.subarray(mutation)))
-    return timeIn(values[column.position] as Buffer, 0, undefined, perSecond)
-  }
-  if (column.kind !== "clustering") {
-    const value = rowAt(bytes, at).cells.find((cell) => cell.column === column.id)?.value
-    return value ? timeIn(asBuffer(value), 0, value.length, perSecond) : Number.NaN
-  }
-  const end = clusteringEnd(bytes, at)
-  let from = clusteringStart(at)
-  for (let left = column.position; left > 0 && from < end; left--) from = componentEnd(bytes, from)
-  return from < end ? timeIn(bytes, from + 4, componentEnd(bytes, from), perSecond) : Number.NaN
 }
 
 function addWarning(reply: Pick<Reply, "warnings">, text: string): void {

@@ -1,5 +1,6 @@
 // The steps in the life of a filled table's record (data/views/fills.ts). The functions are pure.
 import { bucketsOf } from "../../../cql/fills/time-buckets.ts"
+import { canonicalJson } from "../../../data/support/canonical-json.ts"
 import type { FillRecord } from "../../../data/schema/fill-descriptors.ts"
 import {
   CLOSING_LEAD_MS,
@@ -14,6 +15,7 @@ import {
   interval,
   mergedIntervals,
 } from "../../../data/views/listed-intervals.ts"
+import { type Expiries, NO_EXPIRIES, expiriesFrom, mergedExpiries } from "../../../data/views/bucket-lifetimes.ts"
 import type { Schema } from "../../../data/schema/schema.ts"
 import { closedBeforeMs, firstYoungerMs, undecidedFromMs } from "./closing-times.ts"
 
@@ -90,6 +92,29 @@ export function closedRecord(before: FillRecord, floorMs: number, missed: readon
   return closed.floorMs < longer.fromMs ? { ...closed, longer } : { ...closed, untilSeconds: longer.untilSeconds }
 }
 
+/** Adds the expiries that a replica has found. Returns the same record if it lacks none of them. */
+export function withExpiries(record: FillRecord, found: Expiries): FillRecord {
+  const { expiries, sources, floorMs } = record
+  if (expiries === undefined || sources === undefined) return record
+  // Earlier buckets are never intact again.
+  const fromMs = Math.max(sources.intactFromMs, floorMs - 1000 * (sources.reachSeconds ?? Infinity))
+  const known = expiriesFrom(expiries, fromMs)
+  const merged = mergedExpiries(known, expiriesFrom(found, fromMs))
+  return canonicalJson(merged) === canonicalJson(known) ? record : { ...record, expiries: merged }
+}
+
+/** Lets the replicas record expiries from now on. The buckets before `fromMs` may have lost inputs unnoticed. */
+export function withRecording(record: FillRecord, fromMs: number): FillRecord {
+  return record.expiries === undefined ? { ...intactOnlyFrom(record, fromMs), expiries: NO_EXPIRIES } : record
+}
+
+function intactOnlyFrom(record: FillRecord, fromMs: number): FillRecord {
+  const { sources } = record
+  return sources === undefined
+    ? record
+    : { ...record, sources: { ...sources, intactFromMs: Math.max(sources.intactFromMs, fromMs) } }
+}
+
 /**
  * Returns the record of a table into which the rows of a backup are loaded. Unless they are merged with its own, it lacks
  * the buckets that have closed since.
@@ -98,5 +123,9 @@ export function restoredRecord(own: FillRecord | undefined, backup: FillRecord, 
   if (own === undefined) return backup
   const lacking = isMerge ? [] : interval(backup.floorMs, own.floorMs, "behind")
   const listed = mergedIntervals([...own.listed, ...backup.listed, ...lacking])
-  return { ...closedRecord({ ...own, listed }, backup.floorMs, []), ...(own.build && { build: own.build }) }
+  const merged = { ...closedRecord({ ...own, listed }, backup.floorMs, []), ...(own.build && { build: own.build }) }
+  // The backup's rows may have inputs that have expired before this table's replicas could see them.
+  return backup.expiries === undefined
+    ? intactOnlyFrom(merged, backup.floorMs)
+    : withExpiries(intactOnlyFrom(merged, backup.sources?.intactFromMs ?? backup.floorMs), backup.expiries)
 }

@@ -9,6 +9,7 @@
 import { CONSISTENCY, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
 import { type TimeBuckets, bucketsOf } from "../../../cql/fills/time-buckets.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
+import { maxOf } from "../../../data/support/arrays.ts"
 import { asBuffer } from "../../../data/support/bytes.ts"
 import type { FillRecord } from "../../../data/schema/fill-descriptors.ts"
 import { CLOSING_LEAD_MS, type FillingView, fillingViewOf } from "../../../data/views/fills.ts"
@@ -21,7 +22,7 @@ import type { Difference } from "../stages/row-differences.ts"
 import type { StageDeps } from "../stages/stage-deps.ts"
 import { closedBeforeMs, closesAtMs, firstYoungerMs, undecidedFromMs } from "./closing-times.ts"
 import { FillKeys } from "./fill-keys.ts"
-import { hasKnownLifetime, intactFromMs } from "./intact-buckets.ts"
+import { hasKnownLifetime, lossesOf } from "./intact-buckets.ts"
 
 export class OpenBuckets {
   readonly keys: FillKeys
@@ -83,7 +84,7 @@ export class OpenBuckets {
     if (this.#deps.time.agreedMs() === null) throw new OverloadedError("The clocks of too few nodes are known")
     const { record } = this
     const [fromMs, closedMs] = [undecidedFromMs(record), closedBeforeMs(this.#buckets, record, nowMs)]
-    const toMs = isOnQuorum && fromMs < closedMs ? Math.min(closedMs, this.#checkableFromMs(nowMs)) : closedMs
+    const toMs = isOnQuorum && fromMs < closedMs ? Math.min(closedMs, this.#checkableFromMs(closedMs, nowMs)) : closedMs
     for (const startMs of toMs > fromMs ? this.#bucketsIn(extent) : [])
       if (startMs === null) this.miss(fromMs, toMs)
       else if (fromMs <= startMs && startMs < toMs) this.miss(startMs)
@@ -120,10 +121,15 @@ export class OpenBuckets {
   }
 
   /** A bucket that was never written looks equal once its readings have expired. */
-  #checkableFromMs(nowMs: number): number {
+  #checkableFromMs(closedMs: number, nowMs: number): number {
     const snapshot = this.#deps.metadata.current()
     const view = fillingViewOf(snapshot.schema, this.#table)
-    return view !== null && hasKnownLifetime(snapshot, view) ? intactFromMs(snapshot, view, nowMs) : Infinity
+    if (view === null || !hasKnownLifetime(snapshot, view)) return Infinity
+    // A rolling upgrade must not list buckets, so until its end the default TTLs decide, as on the other nodes.
+    const losses = lossesOf(snapshot, view, nowMs).filter(
+      ({ fromMs, cause }) => fromMs < closedMs && cause !== "unrecorded",
+    )
+    return maxOf(losses.map(({ toMs }) => toMs))
   }
 
   /** Null stands for any bucket. */

@@ -2,7 +2,7 @@
 // (docs/internals/fills.md). Every node has this task, and only the leader of the metadata log works. It reads and writes
 // at QUORUM, so it needs neither all replicas nor a stable ring. Any page can be repeated.
 //
-// INVARIANT: a bucket is listed before it gets a row that may be incomplete, and no listing ends before the whole job does.
+// INVARIANT: a bucket is listed before it gets a row, and no listing ends before the whole job does.
 import { OverloadedError } from "../../../cql/errors.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/support/arrays.ts"
@@ -89,7 +89,7 @@ export class RangeRefresh {
     if (this.#progress.basis !== basis) {
       const counts = this.#job.isDryRun
         ? NO_RANGE_PROGRESS.counts
-        : { ...this.#progress.counts, checked: 0, left_alone: 0 }
+        : { ...this.#progress.counts, checked: 0, left_alone: 0, causes: [] }
       this.#progress = { ...NO_RANGE_PROGRESS, basis, counts }
       this.#extents = null
     }
@@ -156,7 +156,7 @@ export class RangeRefresh {
     await proposeDerived(this.#deps, (snapshot) => {
       if (!this.#isCurrent()) return null
       const { epoch: expected, ...record } = snapshot.fills[level.table] as FillRecords[number]
-      const listed = withUnverified(record.listed, view, page.unverified)
+      const listed = withUnverified(record.listed, view, [...page.written, ...page.doubted])
       return listed === record.listed
         ? null
         : { kind: "fill", table: level.table, expected, record: { ...record, listed } }
@@ -238,7 +238,8 @@ function withPage(progress: RangeProgress, page: RefreshPage, view: FillingView)
       checked: counts.checked + page.checked,
       added: counts.added + page.added.length,
       corrected: counts.corrected + page.corrected.length,
-      left_alone: counts.left_alone + page.leftAlone,
+      left_alone: counts.left_alone + page.leftAlone.length,
+      causes: [...new Set([...(counts.causes ?? []), ...page.leftAlone])],
     },
   }
 }

@@ -15,7 +15,7 @@ import { rootsOf } from "../../../data/views/stages.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { FillChange, FillRecords } from "../../cluster/fill-records.ts"
 import type { RefreshLevel, RefreshRange } from "../../cluster/range-refreshes.ts"
-import { hasKnownLifetime, intactFromMs } from "./intact-buckets.ts"
+import { hasKnownLifetime, lossesOf } from "./intact-buckets.ts"
 import { inheritedIntervals } from "./fill-listing.ts"
 import { dueFloorMs } from "./next-records.ts"
 
@@ -69,8 +69,8 @@ export function withUnverified(
 }
 
 /**
- * Returns the changes that end the listing of the verified buckets. They must take effect together, because a level is
- * listed for the levels beneath it until it has been recomputed from them.
+ * Returns the changes that list the doubted buckets, and end the listing of the verified ones. They must take effect
+ * together, because a level is listed for the levels beneath it until it has been recomputed from them.
  */
 export function clearedListings(
   levels: readonly RefreshLevel[],
@@ -85,7 +85,7 @@ export function clearedListings(
     const own = intervalsWithout(before.listed, verifiedIntervals(level, view, snapshot, nowMs))
     const lost = before.listed.filter(({ cause }) => cause === "lost")
     const inherited = inheritedIntervals({ schema: snapshot.schema, fills }, view, nowMs, true)
-    const record = { ...before, listed: mergedIntervals([...own, ...lost, ...inherited]) }
+    const record = { ...before, listed: mergedIntervals([...own, ...level.doubted, ...lost, ...inherited]) }
     fills = { ...fills, [level.table]: { ...record, epoch } }
     return { kind: "fill", table: level.table, expected: epoch, record }
   })
@@ -103,6 +103,8 @@ function verifiedIntervals(
   const covered = [...interval(fromMs, closedMs, "unverified"), ...interval(openMs, toMs, "unverified")]
   // Rows with a TTL of their own expire oldest first, so an empty bucket before all others proves nothing.
   const knownMs = hasKnownLifetime(snapshot, view) ? -Infinity : (oldestMs ?? Infinity)
-  const intact = clippedIntervals(covered, Math.max(knownMs, intactFromMs(snapshot, view, nowMs)), Infinity)
-  return intervalsWithout(intact, doubted)
+  return intervalsWithout(clippedIntervals(covered, knownMs, Infinity), [
+    ...lossesOf(snapshot, view, nowMs),
+    ...doubted,
+  ])
 }

@@ -1,35 +1,31 @@
 // Compares one page of a filled table with its view at QUORUM, for a refresh of a time range (range-refresh.ts), and decides
 // what happens to each row that differs in a closed bucket:
 //
-//   the row                                        in an intact bucket   in any other
-//   is missing                                     added                 added, and listed
-//   has other values                               corrected             left alone
-//   is imported, has no group, or its group fails  left alone            left alone
+//   the row                                        in an intact bucket      in any other
+//   is missing                                     added                    added, and listed
+//   has other values                               corrected                left alone, and listed
+//   is imported, has no group, or its group fails  left alone, and listed   left alone, and listed
 //
-// A group is not intact if one of its rows has a shorter TTL than its table, because others may have expired. For the
-// same reason nothing is corrected if the table has no default TTL, and its current rows have their own.
+// A row that has merely outlived all its readings differs from nothing, so its bucket is not listed.
 import { CONSISTENCY } from "../../../cql/errors.ts"
 import { bucketsOf } from "../../../cql/fills/time-buckets.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { minOf } from "../../../data/support/arrays.ts"
 import type { FillRecord } from "../../../data/schema/fill-descriptors.ts"
-import { CLOSING_LEAD_MS, type FillingView, filledTableOf, reachSecondsOf } from "../../../data/views/fills.ts"
-import type { Schema, TableId } from "../../../data/schema/schema.ts"
+import { CLOSING_LEAD_MS, type FillingView, filledTableOf } from "../../../data/views/fills.ts"
+import type { Schema } from "../../../data/schema/schema.ts"
 import { MAX_TOKEN, rangeFromToken, MIN_TOKEN } from "../../../data/ring/token.ts"
 import type { Token } from "../../../data/ring/topology.ts"
 import { completed } from "../../../runtime/completed.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
-import type { RefreshLevel } from "../../cluster/range-refreshes.ts"
+import type { LeftCause, RefreshLevel } from "../../cluster/range-refreshes.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
-import { type GroupPosition, NO_PREFIX, comparePositions } from "../aggregates/group-position.ts"
+import { type GroupPosition, comparePositions } from "../aggregates/group-position.ts"
 import { FillKeys } from "./fill-keys.ts"
-import { groupId } from "../stages/group-id.ts"
-import { intactFromMs } from "./intact-buckets.ts"
+import { type Loss, lossesOf } from "./intact-buckets.ts"
 import { type Difference, comparePages, mutationsOf } from "../stages/row-differences.ts"
 import { secondsOf } from "../stages/stage-deps.ts"
-import { inputDepths } from "../stages/stage-inputs.ts"
-import { type ChangeTracker, type RowDeps, StageRows } from "../stages/stage-rows.ts"
+import { type RowDeps, StageRows } from "../stages/stage-rows.ts"
 import { extentOfRange } from "../stages/stage-scan.ts"
 import type { PageEnd } from "../stages/stored-page.ts"
 import type { ClusterTime } from "../state/cluster-time.ts"
@@ -48,9 +44,10 @@ export interface RefreshPage {
   readonly corrected: Difference[]
   /** The timestamp of both. It is chosen before the view is read, so that a slow job loses to one that began later. */
   readonly timestamp: number
-  leftAlone: number
-  /** The buckets that must be listed before the rows are written. */
-  readonly unverified: Set<number>
+  /** The cause for each row that is left alone. */
+  readonly leftAlone: LeftCause[]
+  /** The buckets of the rows to write. They are listed first, because a later page may show that the bucket is wrong. */
+  readonly written: Set<number>
   /** See `RefreshLevel`. */
   readonly doubted: Set<number>
   readonly oldestMs: number
@@ -65,8 +62,6 @@ export class RefreshPages {
   readonly #deps: RefreshPageDeps
   readonly #view: FillingView
   readonly #keys: FillKeys
-  readonly #depths: ReadonlyMap<TableId, number>
-  #usesOwnTtls: boolean | null = null
 
   constructor(deps: RefreshPageDeps, schema: Schema, view: FillingView) {
     const table = filledTableOf(schema, view)
@@ -77,7 +72,6 @@ export class RefreshPages {
     this.rows = new StageRows({ ...deps, coordinator: { readHere, readFrom } }, schema, table, { fillKeys: this.#keys })
     this.#deps = deps
     this.#view = view
-    this.#depths = inputDepths(schema, view)
   }
 
   /** Returns the level's closed buckets in the partitions from the token on, or null if there are none. */
@@ -88,8 +82,8 @@ export class RefreshPages {
   }
 
   /** Rejects with a RequestError. */
-  async compare(extent: Extent, level: RefreshLevel, { kept, floorMs }: FillRecord): Promise<RefreshPage> {
-    const [{ rows }, { time }, snapshot] = [this, this.#deps, this.#deps.metadata.current()]
+  async compare(extent: Extent, level: RefreshLevel, { kept }: FillRecord): Promise<RefreshPage> {
+    const [{ rows }, { time, metadata }] = [this, this.#deps]
     const request = { extent, nodes: [], nowMs: time.nowMs(), keepsFailures: true }
     const isClosed = (row: GroupPosition): boolean => this.#isWithin(row, level.fromMs, level.closedMs)
     const stored = await rows.stored(
@@ -97,43 +91,39 @@ export class RefreshPages {
       (row, writtenMicros) => this.#startOf(row) >= kept.beforeMs || writtenMicros >= kept.sinceMicros,
     )
     const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, kept.sinceMicros))
-    const { tracker, isExpiring } = this.#shortLifetimes()
-    const computed = await rows.computed({ ...request, extent: rows.upTo(extent, stored.end) }, tracker)
+    const computed = await rows.computed({ ...request, extent: rows.upTo(extent, stored.end) }, {})
     const { differences: all, rows: compared, end } = comparePages(rows.result, stored, computed, [])
     const differences = all.filter(({ position }) => isClosed(position))
-    const intactMs = intactFromMs(snapshot, this.#view, time.nowMs())
-    const mayCorrect = differences.length === 0 || !(await this.#hasOwnTtls(floorMs))
+    const losses = lossesOf(metadata.current(), this.#view, time.nowMs())
+    const lossAt = (startMs: number): Loss["cause"] | undefined =>
+      losses.find(({ fromMs, toMs }) => fromMs <= startMs && startMs < toMs)?.cause
     const isInPage = (row: GroupPosition): boolean => end === null || comparePositions(rows.result, row, end) <= 0
     const groups = computed.rows.filter((row) => isClosed(row) && isInPage(row))
     const page: RefreshPage = {
       added: [],
       corrected: [],
       timestamp,
-      leftAlone: 0,
-      unverified: new Set(),
+      leftAlone: [],
+      written: new Set(),
       doubted: new Set(),
-      oldestMs: minOf(groups.flatMap((row) => (isExpiring(row) ? [] : this.#startOf(row)))),
+      oldestMs: minOf(groups.map((row) => this.#startOf(row)).filter((startMs) => lossAt(startMs) === undefined)),
       checked: groups.length + differences.filter(({ wanted }) => wanted === null).length,
       rows: compared,
       end,
     }
-    const doubt = (row: GroupPosition): void => {
-      if (this.#startOf(row) >= intactMs) page.doubted.add(this.#startOf(row))
-    }
-    for (const row of groups) if (isExpiring(row)) doubt(row)
     for (const difference of differences) {
-      const { position, stored: found, wanted } = difference
-      const startMs = this.#startOf(position)
-      const isIntact = mayCorrect && startMs >= intactMs && !isExpiring(position)
-      // A row may have only cells of the user's own columns.
-      const isMissing = found === null || (found.hasOtherCells === true && found.values.every((each) => each === null))
-      const isWritable = wanted !== null && wanted.failure === undefined && found?.isForeign !== true
-      const writes = !isWritable ? null : isMissing ? page.added : isIntact ? page.corrected : null
-      if (writes === null) page.leftAlone++
-      else writes.push(difference)
-      // A timestamp in the future may hide the write.
-      if (writes === null || stored.maxTimestamp >= timestamp) doubt(position)
-      if (writes !== null && !isIntact) page.unverified.add(startMs)
+      const startMs = this.#startOf(difference.position)
+      const loss = lossAt(startMs)
+      const outcome = outcomeOf(difference, loss)
+      if (outcome === "added" || outcome === "corrected") {
+        page[outcome].push(difference)
+        page.written.add(startMs)
+        // A timestamp in the future may hide the write.
+        if (stored.maxTimestamp >= timestamp) page.doubted.add(startMs)
+      } else {
+        page.leftAlone.push(outcome)
+        if (difference.wanted !== null || (loss !== "old" && loss !== "changed")) page.doubted.add(startMs)
+      }
     }
     return page
   }
@@ -151,41 +141,10 @@ export class RefreshPages {
     await completed((done) => coordinator.write(keyspace, bytes, count, CONSISTENCY.quorum, "SIMPLE", { done }, epoch))
   }
 
-  /** Whether a row in the first page of the open buckets expires, although its table has no default TTL. */
-  async #hasOwnTtls(floorMs: number): Promise<boolean> {
-    if (this.#usesOwnTtls !== null) return this.#usesOwnTtls
-    const extent = this.#keys.from(extentOfRange({ start: MIN_TOKEN, end: MAX_TOKEN }), floorMs)
-    let isFound = false
-    if (extent !== null && reachSecondsOf(this.#view, this.rows.schema) === null) {
-      const request = { extent, nodes: [], nowMs: this.#deps.time.nowMs(), keepsFailures: true }
-      await this.rows.computed(request, { expires: () => void (isFound = true) })
-    }
-    return (this.#usesOwnTtls = isFound)
-  }
-
   /** A timestamp far in the future would hide the users' later changes. */
   #timestampAbove(storedUpTo: number): number {
     const nowMicros = 1000 * this.#deps.time.nowMs()
     return storedUpTo > nowMicros + 1000 * CLOSING_LEAD_MS ? nowMicros : Math.max(nowMicros, storedUpTo + 1)
-  }
-
-  /** Finds the groups with a row that expires earlier than its table's default TTL allows. */
-  #shortLifetimes(): { tracker: ChangeTracker; isExpiring: (row: GroupPosition) => boolean } {
-    const reachMs = 1000 * (reachSecondsOf(this.#view, this.rows.schema) ?? Infinity)
-    const partitionOf = (key: Buffer): string => groupId(key, NO_PREFIX, 0)
-    /** The first expiry by bucket and partition. The bucket is null for a row that belongs to several. */
-    const expiries = new Map<string, number>()
-    const tracker: ChangeTracker = {
-      expires: (table, key, clustering, seconds) => {
-        const id = `${this.#keys.bucketOfInput(key, clustering, this.#depths.get(table) ?? 0)} ${partitionOf(key)}`
-        expiries.set(id, Math.min(expiries.get(id) ?? Infinity, 1000 * seconds))
-      },
-    }
-    const isExpiring = (row: GroupPosition): boolean =>
-      [this.#startOf(row), null].some(
-        (bucket) => (expiries.get(`${bucket} ${partitionOf(row.key)}`) ?? Infinity) < this.#startOf(row) + reachMs,
-      )
-    return { tracker, isExpiring }
   }
 
   #isWithin(row: GroupPosition, fromMs: number, toMs: number): boolean {
@@ -196,4 +155,14 @@ export class RefreshPages {
   #startOf({ key, prefix }: GroupPosition): number {
     return this.#keys.bucketOf(key, prefix) as number
   }
+}
+
+/** `loss` is undefined if the row's bucket is intact. */
+function outcomeOf({ stored, wanted }: Difference, loss: Loss["cause"] | undefined): "added" | "corrected" | LeftCause {
+  if (stored?.isForeign === true) return "imported"
+  if (wanted === null) return loss ?? "groupless"
+  if (wanted.failure !== undefined) return "failing"
+  // A row may have only cells of the user's own columns.
+  const isMissing = stored === null || (stored.hasOtherCells === true && stored.values.every((each) => each === null))
+  return isMissing ? "added" : (loss ?? "corrected")
 }

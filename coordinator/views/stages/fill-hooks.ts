@@ -4,6 +4,7 @@ import type { Extent } from "../../../cql/select/stage-select.ts"
 import type { TokenRange } from "../../../data/ring/topology.ts"
 import type { Schema, TableSchema } from "../../../data/schema/schema.ts"
 import type { PartitionWrite } from "../../../data/store/table-changes.ts"
+import type { Expiries } from "../../../data/views/bucket-lifetimes.ts"
 import type { FillingView } from "../../../data/views/fills.ts"
 import type { ListedInterval } from "../../../data/views/listed-intervals.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
@@ -28,10 +29,12 @@ export interface FillStage {
   readonly depth: number
   readonly ranges: readonly TokenRange[]
   markEverything(): void
+  progressed(): void
 }
 
 export interface FillHooks {
   readonly open: OpenRows
+  readonly watch: SourceWatch
   readonly failure: Failure | null
   readonly isReady: boolean
   readonly isTruncating: boolean
@@ -58,10 +61,26 @@ interface OpenRows {
   minTimestamp(storedUpTo: number, nowMicros: number): number
 }
 
+/** Records the expiries in the view's sources (../fills/expiry-watch.ts). */
+export interface SourceWatch {
+  hasEnded(number: number): boolean
+  halt(): void
+  stop(): void
+}
+
 /** Serialized as JSON in the restart checkpoint. */
 export interface SavedFill {
   readonly waiting: readonly SavedGroups[]
   readonly missed: readonly ListedInterval[]
+  readonly watch?: SavedWatch | undefined
+}
+
+export interface SavedWatch {
+  /** A text, because it may be Infinity. */
+  readonly usualSeconds: string
+  /** A bit for each ring bucket, in hexadecimal. */
+  readonly unread: string
+  readonly found: Expiries
 }
 
 export interface SavedGroups {

@@ -287,10 +287,12 @@ export class Stage implements StageParts {
     this.pages.isStopped = true
     this.#batches.stop()
     this.#scans.stop()
+    this.pages.fill?.watch.halt()
   }
 
   stop(): void {
     this.halt()
+    this.pages.fill?.watch.stop()
     for (const remove of this.#listeners) remove?.()
   }
 

@@ -190,7 +190,9 @@ export class Stages {
     if (stage === undefined || ticket === null || holdMs < 1) return response
     const { marks } = stage
     const isOver = (): boolean =>
-      isOwnOnly ? !marks.hasOwn(ticket.number) : !this.#isClaimed(result, ticket) && hasEnded(stage, ticket, request)
+      isOwnOnly
+        ? !marks.hasOwn(ticket.number)
+        : !this.#isClaimed(result, ticket) && hasEnded(stage, ticket, request) && isRecorded(stage, ticket)
     if (isOver()) return response
     await stage.until(isOver, holdMs)
     return this.poll({ ...request, tickets: { [this.#deps.self]: ticket } })
@@ -215,7 +217,9 @@ export class Stages {
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
     const isOver = hasEnded(running.stage, ticket, request) || marks.hurry(ticket.number, isOwnOnly)
     if (isOver && !this.#isClaimed(result, ticket))
-      return { ticket, obstacle: null, ...(fill && { missed: fill.open.missed }) }
+      return isRecorded(running.stage, ticket)
+        ? { ticket, obstacle: null, ...(fill && { missed: fill.open.missed }) }
+        : { ticket, obstacle: "is recording when the rows of the sources expire" }
     const hasOwnWork = marks.hasOwn(ticket.number) && running.stage.isComplete
     const pending = marks.buckets === 0n ? "has pending updates" : "has pending updates while it scans a stage"
     return { ticket, obstacle: failing ?? pending, hasOwnWork }
@@ -297,6 +301,10 @@ export class Stages {
 
 function hasEnded({ marks, pages: { fill } }: Stage, { number }: Ticket, { floorMs = Infinity }: WaitRequest): boolean {
   return marks.haveEnded(number, (id) => (fill?.bucketOf(id) ?? -Infinity) >= floorMs)
+}
+
+function isRecorded({ pages: { fill } }: Stage, { number }: Ticket): boolean {
+  return fill?.watch.hasEnded(number) !== false
 }
 
 const resultsOf = collectFromTables((table) => (isResult(table) ? [table] : []))
