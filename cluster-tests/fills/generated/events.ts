@@ -3,6 +3,7 @@
 import { restoreBackup } from "../../../cli/backup/restore-backup.ts"
 import { takeBackup } from "../../../cli/backup/take-backup.ts"
 import { replaceCluster, resize, restart, start, stop } from "../../recovery/generated/processes.ts"
+import { changeDevice } from "./devices.ts"
 import { DAY_MS, HOUR_MS, startOf, timeIn } from "./model.ts"
 import { JOB_FAULTS, recompute } from "./recompute.ts"
 import type { Series } from "./series.ts"
@@ -99,6 +100,7 @@ export const EVENTS: Readonly<Record<string, (series: Series) => Promise<void>>>
 export async function traffic(series: Series): Promise<void> {
   const { site } = series
   for (let left = 1 + site.random.below(4); left > 0; left--) await series.write()
+  if (site.oneIn(6)) await changeDevice(series)
   await series.pass(site.pick([0, 1, 1, 2, 7]))
   for (let left = site.random.below(3); left > 0; left--) await series.write()
 }

@@ -20,10 +20,17 @@ export function timeIn(key: string): number {
   return Number(key.split(" ")[1])
 }
 
-export function summed(values: Totals, lengthMs: number): Totals {
+/** Leaves out the devices for which `groupOf` returns undefined. */
+export function summed(
+  values: Totals,
+  lengthMs: number,
+  groupOf = (device: number): number | undefined => device,
+): Totals {
   const totals: Totals = new Map()
   for (const [key, value] of values) {
-    const group = `${key.split(" ")[0]} ${startOf(timeIn(key), lengthMs)}`
+    const first = groupOf(Number(key.split(" ")[0]))
+    if (first === undefined) continue
+    const group = `${first} ${startOf(timeIn(key), lengthMs)}`
     totals.set(group, (totals.get(group) ?? 0) + value)
   }
   return totals
@@ -37,9 +44,11 @@ export function isCovered(timeMs: number, intervals: readonly Interval[]): boole
 export interface Stored {
   /** No reading expires here. Those that a restore or a TRUNCATE removes are remembered in `Model.lost`. */
   readings: Totals
+  /** The site of each device that has a row, or null if the view has no join. */
+  sites: Map<number, number> | null
   /** The hours that stay as they are, because their readings were truncated. */
   frozen: Set<string>
-  /** The first hour and the first day whose source has not been truncated since it began. */
+  /** The first hour and the first day whose sources have not been truncated, and have lost no joined row, since it began. */
   intactFromMs: { hours: number; days: number }
   hours: Totals
   /** The total that an hour had before a change that may not count. */
@@ -54,6 +63,7 @@ export interface Stored {
 export class Model {
   stored: Stored = {
     readings: new Map(),
+    sites: null,
     frozen: new Set(),
     intactFromMs: { hours: 0, days: 0 },
     hours: new Map(),
@@ -68,6 +78,8 @@ export class Model {
   readonly lost = new Set<number>()
   /** The buckets in which readings may have been lost, and which no refresh clears. */
   readonly losses = { hours: [] as Interval[], days: [] as Interval[] }
+  /** By hour, the earliest expiry of any reading that was written for it. No reading expires in an open bucket. */
+  readonly expiries = new Map<number, number>()
   untilHours: number
   /** Each change of `until`. */
   readonly #changes: { readonly atMs: number; readonly hours: number }[]
@@ -102,11 +114,22 @@ export class Model {
     this.untilHours = hours
   }
 
-  /** Takes a change of the readings that happened between two times. */
+  /** Returns what the view would have if no reading expired. */
+  groups(): Totals {
+    const { readings, sites } = this.stored
+    return summed(readings, HOUR_MS, (device) => (sites === null ? device : sites.get(device)))
+  }
+
+  expires(timeMs: number, atMs: number): void {
+    const hourMs = startOf(timeMs, HOUR_MS)
+    this.expiries.set(hourMs, Math.min(this.expiries.get(hourMs) ?? Infinity, atMs))
+  }
+
+  /** Takes a change of the readings or sites that happened between two times. */
   change(edit: (readings: Totals) => void, sentMs: number, acknowledgedMs: number): void {
     const { readings, hours, doubts, frozen } = this.stored
     edit(readings)
-    const totals = summed(readings, HOUR_MS)
+    const totals = this.groups()
     for (const key of new Set([...totals.keys(), ...hours.keys()])) {
       const [closesMs, total] = [this.closesAtMs(timeIn(key)), totals.get(key)]
       this.#written.add(timeIn(key))

@@ -4,11 +4,15 @@ import { timeText } from "../../../simulation/operator/world.ts"
 import { resize, restart } from "../../recovery/generated/processes.ts"
 import type { Site } from "../../recovery/generated/site.ts"
 import { START_MS } from "../fill-session.ts"
+import { changeDevice } from "./devices.ts"
 import { DAY_MS, HOUR_MS, type Interval, type Level, type Totals, isCovered, startOf, summed, timeIn } from "./model.ts"
+import { TTL_HOURS } from "./schemas.ts"
 import type { Recomputed, Series } from "./series.ts"
 
 /** The TTL of the readings, less a tenth. */
 const REACH_MS = 43.2 * HOUR_MS
+/** A bucket is intact for at least this part of the age at which its first reading expires. */
+const INTACT_FRACTION = 5 / 6
 const LENGTH_MS = { hours: HOUR_MS, days: DAY_MS }
 
 /** Each runs the job, and ends with the fault healed. */
@@ -39,6 +43,7 @@ export const JOB_FAULTS: Readonly<Record<string, (site: Site, job: () => Promise
 export async function recompute(series: Series, fault: string): Promise<void> {
   const { site } = series
   for (let left = 1 + site.random.below(6); left > 0; left--) await series.write([8, 15, 40, 70, 200])
+  await changeDevice(series)
   await series.check()
   const fromMs = startOf(series.nowMs, HOUR_MS) - site.pick([8, 20, 42, 60, 400]) * HOUR_MS
   const range = [fromMs, fromMs + site.pick([5, 30, 500, 500]) * HOUR_MS] as const
@@ -62,11 +67,13 @@ class Refresh implements Recomputed {
   readonly #closed: Record<Level, Interval>
   /** The first bucket that was intact when it began, and when it had ended. */
   readonly #intactFromMs: Record<Level, readonly [number, number]>
+  readonly #endedMs: number
 
   constructor(series: Series, [fromMs, toMs]: Interval, startedMs: number) {
     const { model, nowMs } = series
     const { hours, days } = model.stored.intactFromMs
     this.#series = series
+    this.#endedMs = nowMs
     this.#closed = {
       hours: [fromMs, Math.min(toMs, model.hoursClosedBeforeMs(startedMs))],
       days: [startOf(fromMs, DAY_MS), Math.min(toMs, model.daysClosedBeforeMs(startedMs))],
@@ -75,42 +82,60 @@ class Refresh implements Recomputed {
       hours: [Math.max(hours, startedMs - REACH_MS), Math.max(hours, nowMs - REACH_MS)],
       days: [days, days],
     }
-    for (const level of ["hours", "days"] as const)
-      model.excused[level].push([
-        this.#closed[level][0],
-        Math.min(this.#closed[level][1], this.#intactFromMs[level][1]),
-      ])
+    for (const level of ["hours", "days"] as const) {
+      const ghosts = this.#ghosts(level)
+      for (const timeMs of this.#buckets(level))
+        if (!this.#isIntact(level, timeMs) || ghosts.has(timeMs))
+          model.excused[level].push([timeMs, timeMs + LENGTH_MS[level]])
+    }
   }
 
   apply(level: Level, groups: Totals, actual: Totals, listed: readonly Interval[]): void {
     const rows = this.#series.model.stored[level]
-    const [earlyMs, lateMs] = this.#intactFromMs[level]
+    const [earlyMs] = this.#intactFromMs[level]
     for (const [key, total] of groups) {
       const [timeMs, found] = [timeIn(key), actual.get(key)]
       if (!isCovered(timeMs, [this.#closed[level]])) continue
-      if (timeMs >= lateMs || (timeMs >= earlyMs && found === total)) rows.set(key, total)
+      if (this.#isIntact(level, timeMs) || (timeMs >= earlyMs && found === total)) rows.set(key, total)
       // The model does not know which of the readings have expired.
       else if (!rows.has(key) && found !== undefined && found <= total && isCovered(timeMs, listed))
         rows.set(key, found)
     }
   }
 
-  /** An intact bucket may stay listed only for lost readings, for a row without a group, or for one of its hours. */
+  /** An intact bucket is listed if it has a row without a group. It may also stay listed for lost readings, or for its hours. */
   checkListings(listed: Record<Level, readonly Interval[]>): void {
     const { site, model } = this.#series
-    const { stored } = model
-    const sources = { hours: stored.readings, days: stored.hours }
     for (const level of ["hours", "days"] as const) {
-      const [[fromMs, toMs], lengthMs] = [this.#closed[level], LENGTH_MS[level]]
-      const groups = summed(sources[level], lengthMs)
-      const ghosts = new Set([...stored[level].keys()].filter((key) => !groups.has(key)).map(timeIn))
-      for (let timeMs = fromMs; timeMs < toMs; timeMs += lengthMs) {
+      const ghosts = this.#ghosts(level)
+      for (const timeMs of this.#buckets(level).filter((each) => this.#isIntact(level, each))) {
+        const [bucket, isListed] = [`${timeText(timeMs - START_MS)} of ks.${level}`, isCovered(timeMs, listed[level])]
         const isInherited = level === "days" && listed.hours.some(([from, to]) => from < timeMs + DAY_MS && timeMs < to)
         const mayStay = isInherited || ghosts.has(timeMs) || isCovered(timeMs, model.losses[level])
-        if (timeMs >= this.#intactFromMs[level][1] && !mayStay && isCovered(timeMs, listed[level]))
-          site.fail(`${timeText(timeMs - START_MS)} of ks.${level} is still listed after a refresh`)
+        if (isListed && !mayStay) site.fail(`${bucket} is still listed after a refresh`)
+        if (!isListed && ghosts.has(timeMs)) site.fail(`${bucket} has a row without a group, but is not listed`)
       }
     }
+  }
+
+  /** Whether the bucket was certainly intact until the job had ended. */
+  #isIntact(level: Level, timeMs: number): boolean {
+    const expiryMs = level === "hours" ? this.#series.model.expiries.get(timeMs) : undefined
+    const lifeMs = (expiryMs ?? Infinity) - timeMs
+    const isShort = lifeMs < TTL_HOURS * HOUR_MS && this.#endedMs - timeMs >= INTACT_FRACTION * lifeMs
+    return timeMs >= this.#intactFromMs[level][1] && !isShort
+  }
+
+  /** Returns the buckets that have a row without a group. */
+  #ghosts(level: Level): Set<number> {
+    const { model } = this.#series
+    const groups = level === "hours" ? model.groups() : summed(model.stored.hours, DAY_MS)
+    return new Set([...model.stored[level].keys()].filter((key) => !groups.has(key)).map(timeIn))
+  }
+
+  #buckets(level: Level): number[] {
+    const [[fromMs, toMs], lengthMs] = [this.#closed[level], LENGTH_MS[level]]
+    return Array.from({ length: Math.ceil((toMs - fromMs) / lengthMs) }, (_, at) => fromMs + at * lengthMs)
   }
 }
 

@@ -1,6 +1,7 @@
 // The time series workload (docs/internals/simulation.md). Readings that live for two days fill hours, and those fill days.
 // A seed has busy hours with faults and operations, and quiet days between them, over at least two weeks.
 import type { Site } from "../../recovery/generated/site.ts"
+import { placeDevices } from "./devices.ts"
 import { EVENTS, traffic } from "./events.ts"
 import { fillBesideFault } from "./lasting-fault.ts"
 import { DAY_MS, HOUR_MS, startOf } from "./model.ts"
@@ -10,6 +11,7 @@ export async function keepHistory(site: Site): Promise<void> {
   const series = new Series(site)
   const { layout, model } = series
   for (const text of layout.statements) await series.cql(text)
+  await placeDevices(series)
   await series.pass(48 + site.random.below(24))
   for (let left = site.random.below(4); left > 0; left--) await series.write()
   for (const view of [layout.hoursView(model.untilHours), layout.daysView]) {

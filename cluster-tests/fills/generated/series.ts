@@ -19,9 +19,11 @@ import {
   summed,
   timeIn,
 } from "./model.ts"
-import { type Layout, drawLayout } from "./schemas.ts"
+import { type Layout, TTL_HOURS, drawLayout } from "./schemas.ts"
 
-const DEVICES = 4
+export const DEVICES = 4
+/** No reading expires before its bucket has this age, which is above every `until`, or sooner after its write. */
+const MIN_LIFE_MS = 12 * HOUR_MS
 /** The clocks run at their normal speed for this long before and after a stop. */
 const STOP_MS = [6000, 1500] as const
 
@@ -60,19 +62,24 @@ export class Series {
     return site.persist(text, attempt, 7) as Promise<number[][]>
   }
 
-  /** Writes, corrects or deletes readings that are current, late, too late or from a device whose clock is ahead. */
-  async write(agesHours = [0, 0, 1, 2, 5, 30, -2]): Promise<void> {
+  /** Writes, corrects or deletes readings that are current, late, too late or early. Some get a short TTL. */
+  async write(agesHours = [0, 0, 1, 2, 5, 30, -2, -35]): Promise<void> {
     const { site, model } = this
     const device = site.random.below(DEVICES)
     const [ageMs, value] = [site.pick(agesHours) * site.random.below(HOUR_MS), 1 + site.random.below(999)]
     const recent = [...model.stored.readings.keys()].filter((key) => key.startsWith(`${device} `)).slice(-6)
     const timeMs = recent.length > 0 && site.oneIn(3) ? timeIn(site.pick(recent)) : this.nowMs - ageMs
     const using = `USING TIMESTAMP ${site.clock.nowMicros()}`
-    if (!site.oneIn(5))
+    if (!site.oneIn(5)) {
+      const shortMs = Math.max(0, timeMs - this.nowMs) + MIN_LIFE_MS + site.random.below(6 * HOUR_MS)
+      const seconds = site.oneIn(6) ? Math.ceil(shortMs / 1000) : null
+      model.expires(timeMs, this.nowMs + 1000 * (seconds ?? 3600 * TTL_HOURS))
       return this.change(
-        `INSERT INTO ks.readings (device, ts, value) VALUES (${device}, ${timeMs}, ${value}) ${using}`,
+        `INSERT INTO ks.readings (device, ts, value) VALUES (${device}, ${timeMs}, ${value}) ${using}` +
+          (seconds === null ? "" : ` AND TTL ${seconds}`),
         (readings) => readings.set(`${device} ${timeMs}`, value),
       )
+    }
     const [where, fromMs, toMs] = site.pick([
       [`AND ts = ${timeMs}`, timeMs, timeMs],
       [`AND ts >= ${timeMs - HOUR_MS} AND ts <= ${timeMs}`, timeMs - HOUR_MS, timeMs],
@@ -147,7 +154,7 @@ export class Series {
     for (const timeMs of model.lost)
       if (!isCovered(timeMs, listedHours))
         this.site.fail(`${timeText(timeMs - START_MS)} has lost readings, but is not listed`)
-    refresh?.apply("hours", summed(stored.readings, HOUR_MS), hours, listedHours)
+    refresh?.apply("hours", model.groups(), hours, listedHours)
     this.#compare("hours", hours, stored.hours, startOf(nowMs, HOUR_MS), (key) => {
       if (stored.frozen.has(key)) return false
       const isDoubted = stored.doubts.has(key) && stored.doubts.get(key) === hours.get(key)
