@@ -217,7 +217,9 @@ export class Scrubber {
     const { metadata, clock } = this.#options
     const snapshot = metadata.current()
     const base = snapshot.schema.tableById(id)
-    if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
+    // The last view may have been dropped during the pass over an earlier table.
+    if (base === null || base.immediateViews.length === 0 || scrubObstacle(snapshot, base.immediateViews) !== null)
+      return
     const isCompared = base.immediateViews.every((view) => this.digests.resultOf(PURPOSE.background, view.id) !== null)
     if (this.#changesAtLastPass.get(id) === this.#changes(base) && !isCompared) return
     const throttle = this.#throttles.get(id) ?? this.#newThrottle(base, 1)
