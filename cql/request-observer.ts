@@ -20,8 +20,6 @@ export interface RequestObserver {
   writing(mutations: Buffer): void
   /** Returns the object to run in place of `select`, whose result depends on `columns`. */
   selecting<S extends CommandSink>(select: S, columns: readonly ColumnSchema[], nowSeconds: number): S
-  /** Called if the request reads a view with REFRESH ON COMMIT at a level that is too low to wait for its stages. */
-  readingBelowQuorum(): void
   /** Returns the object to run in place of `request`. */
   conditional<R extends ConditionalSteps>(request: R): R
 }

@@ -79,20 +79,6 @@ beforeEach(async () => {
 afterEach(() => cluster.heal())
 afterAll(() => cluster.stop())
 
-test("reads that do not wait for the stages of a view are listed, but are no finding", async () => {
-  await run("CREATE TABLE ks.votes (id int PRIMARY KEY, v int)")
-  await run(
-    "CREATE MATERIALIZED VIEW ks.top REFRESH ON COMMIT AS SELECT v, count(*) AS n FROM ks.votes GROUP BY v ORDER BY n DESC LIMIT 1",
-  )
-  await run("WAIT FOR VIEW ks.top")
-  for (const consistency of [one, quorum, one]) await run("SELECT n FROM ks.top", [], { consistency })
-  expect(await analysis()).toMatchObject({
-    findings: [],
-    belowQuorum: [{ statement: "SELECT n FROM ks.top", count: 2 }],
-  })
-  await run("DROP MATERIALIZED VIEW ks.top")
-})
-
 describe("applied twice", () => {
   test("a list append, a counter and now() in a key, prepared or not", async () => {
     await retried("--applied", "UPDATE ks.t SET l = l + ? WHERE id = ?", [["milk"], 1])

@@ -136,7 +136,7 @@ test("a request gets only a view that is built and keeps its consistency level",
     await session.run(`INSERT INTO k.t (p, a) VALUES (${-n}, 1)`, QUORUM, 2)
     expect(await session.rows(query, QUORUM)).toEqual([{ n }])
   }
-  await expect(session.run(query)).rejects.toThrow("needs a quorum or serial level")
+  expect(await session.rows(query)).toEqual([{ n: 6 }])
   await expect(session.run(query, { consistency: CONSISTENCY.serial })).rejects.toThrow("a serial read needs")
 })
 

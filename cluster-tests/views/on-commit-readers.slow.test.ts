@@ -1,25 +1,40 @@
-// What the readers of a view with REFRESH ON COMMIT and stages are told, and which of their pages wait.
+// What the readers of a view with REFRESH ON COMMIT and stages see at each level, and which of their pages wait.
 import { expect, test, vi } from "vitest"
-import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const TOP = "SELECT a, count(*) AS n FROM t GROUP BY a ORDER BY n DESC LIMIT 2"
 const QUORUM = { consistency: CONSISTENCY.quorum }
 
-test.each([
-  [1, "only at replication factor 1"],
-  [3, "does not wait for its stages"],
-])("at factor %i, reads at LOCAL_ONE warn once a minute", async (factor, text) => {
-  const session = await ViewSession.start(0, { nodes: factor }, factor)
+test.for([
+  ["all", "localOne"],
+  ["all", "one"],
+  ["quorum", "two"],
+  ["one", "all"],
+  ["one", "three"],
+] as const)("a write at %s is seen by a read at %s, as in its table", async ([write, read]) => {
+  const session = await ViewSession.start(0)
   await session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${TOP}`)
-  await session.run("WAIT FOR VIEW k.v")
-  const warningsAt = async (consistency: Consistency): Promise<string> =>
-    (await session.run("SELECT * FROM k.v", { consistency })).warnings.join()
-  expect(await warningsAt(CONSISTENCY.localQuorum)).toBe("")
-  expect(await warningsAt(CONSISTENCY.localOne)).toContain(text)
-  expect(await warningsAt(CONSISTENCY.localOne)).toBe("")
-  await session.cluster.sleep(60_000)
-  expect(await warningsAt(CONSISTENCY.one)).toContain(text)
+  const options = { consistency: CONSISTENCY[read] }
+  for (let n = 1; n <= 6; n++) {
+    await session.run(`INSERT INTO k.t (p, a) VALUES (${n}, 1)`, { consistency: CONSISTENCY[write] }, 1 + (n % 3))
+    const query = n % 2 === 0 ? "SELECT n FROM k.v" : "SELECT sum(n + 0)::int AS n FROM (SELECT * FROM k.v) s"
+    expect(await session.rows(query, options)).toEqual([{ n }])
+  }
+  expect((await session.run("SELECT n FROM k.v", options)).warnings).toEqual([])
+})
+
+test("a read at LOCAL_ONE needs a quorum", async () => {
+  const session = await ViewSession.start(5, { warned: () => undefined })
+  await session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${TOP}`)
+  const read = () => session.rows("SELECT n FROM k.v", { consistency: CONSISTENCY.localOne })
+  expect(await read()).toHaveLength(2)
+  session.cluster.kill(3)
+  await session.cluster.sleep(30_000)
+  expect(await read()).toHaveLength(2)
+  session.cluster.kill(2)
+  await session.cluster.sleep(30_000)
+  await expect(read()).rejects.toThrow("may lack acknowledged writes: 10.0.0.2 is down, 10.0.0.3 is down")
 })
 
 test("the statement that makes a view need other data centres warns", async () => {

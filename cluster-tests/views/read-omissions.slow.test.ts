@@ -487,7 +487,6 @@ test("a recorded read includes unselected collections, which may explain why a r
   capture.begin(commandOf({ table: session.cluster.table("k", "s") }))
   const observer: RequestObserver = {
     writing: () => undefined,
-    readingBelowQuorum: () => undefined,
     conditional: (request) => request,
     selecting: (select) => spied<CommandSink>(select, capture.spies) as typeof select,
   }

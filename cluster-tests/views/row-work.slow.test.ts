@@ -55,10 +55,7 @@ test("a list is omitted if it exceeds the share of its row's position", async ()
   })
   expect((await send("SELECT * FROM within")).rows).toHaveLength(26)
   for (const view of ["beyond", "split"])
-    expect(await send(`SELECT * FROM ${view}`)).toMatchObject({
-      rows: [],
-      warnings: [expect.stringContaining("omits 2 rows")],
-    })
+    await expect(send(`SELECT * FROM ${view}`)).rejects.toThrow("a collection is too large for UNNEST")
 })
 
 test("comparisons with other rows do not count for a row", async () => {

@@ -44,6 +44,13 @@ async function expectStuck(session: ViewSession, warnings: readonly string[]): P
   })
   expect(session.metric(1, "stage_failing_seconds")?.map((seconds) => seconds > 50)).toEqual([true, false])
   await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 100ms")).rejects.toThrow(ERROR)
+  await expect(session.run("SELECT b FROM k.v")).rejects.toThrow(/k.v (differs from its query|cannot be read).*refused/)
+}
+
+/** Reads a view whose stage is stuck, which clients cannot. */
+async function storedRows(session: ViewSession, query: string): Promise<unknown[]> {
+  using _unreported = vi.spyOn(session.cluster.node(1).parts.viewStalls, "of").mockReturnValue(null)
+  return await session.rows(query)
 }
 
 async function expectRecovery(session: ViewSession, timeout: string): Promise<void> {
@@ -64,7 +71,7 @@ test("a failing group backs off, is reported, and lets its neighbour pass", asyn
   await expectStuck(session, warnings)
   expect((await session.status())["oldest_obligation_age_ms"]).toBeGreaterThan(50_000)
   expect(session.metric(1, "oldest_obligation_age_seconds")?.[0]).toBeGreaterThan(50)
-  expect(await session.rows("SELECT b FROM k.v")).toEqual([{ b: 1 }])
+  expect(await storedRows(session, "SELECT b FROM k.v")).toEqual([{ b: 1 }])
   await expectRecovery(session, "2s")
 })
 
@@ -93,7 +100,7 @@ test("a failing page holds back neither the rest of its scan nor later scans", a
     await session.run(`UPDATE k.t SET b = ${b} WHERE p IN (${groups.join()})`)
     marks.markBuckets(ALL_BUCKETS)
     await cluster.sleep(30_000)
-    expect(await session.rows(`SELECT a FROM k.v WHERE b = ${b} ALLOW FILTERING`)).toHaveLength(groups.length)
+    expect(await storedRows(session, `SELECT a FROM k.v WHERE b = ${b} ALLOW FILTERING`)).toHaveLength(groups.length)
     expect(await session.status()).toMatchObject({ dirty_ranges: 1 })
   }
   await session.run(`DELETE FROM k.t WHERE p IN (${groups.join()})`)

@@ -13,7 +13,6 @@ import type { ComputingOptions } from "../views/computed/computing-request.ts"
 import { droppedError } from "../views/waits/wait-errors.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { ViewReader } from "./statement-runs.ts"
-import { omissionWarning } from "./view-reads.ts"
 import { refreshedAt } from "../views/state/view-state.ts"
 
 const BASE_BYTES = 16 << 10
@@ -98,9 +97,7 @@ export class TotalsReader implements ViewReader {
   }
 
   get warnings(): string[] {
-    const { warnings, workspace } = this.#reader
-    const omitted = workspace.omittedRows > 0 ? [omissionWarning(workspace.omittedRows)] : []
-    return [...warnings, ...omitted].map((text) => `Materialized view ${this.#name} ${text}`)
+    return [...this.#reader.warnings].map((text) => `Materialized view ${this.#name} ${text}`)
   }
 
   read(command: ReadCommand, _consistency: Consistency, sink: RowSink, completion: Completion): void {

@@ -34,7 +34,8 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import { MaskedPaging } from "./masked-paging.ts"
 import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "../../cql/select/run/paging-state.ts"
-import { type ViewReads, omissionWarning } from "./view-reads.ts"
+import type { CommandCheck } from "../views/omissions/omitted-rows.ts"
+import type { ViewReads } from "./view-reads.ts"
 import { hasUsableMatch } from "./rewrite-choice.ts"
 import type { CachedStatement } from "./prepared-cache.ts"
 
@@ -79,8 +80,12 @@ export class PreviewExecution {
 
   async page(prepared: Prepared, given: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
     const plan = this.#planFor(prepared, reply.client)
-    const { observer: _observer, ...options } = copyOptions(given)
-    validateForRead(options.consistency)
+    validateForRead(given.consistency)
+    const consistency = plan.sources.reduce(
+      (level, each) => this.#viewReads.current.levelFor(each, level),
+      given.consistency,
+    )
+    const { observer: _observer, ...options } = copyOptions({ ...given, consistency })
     if (isSerial(options.consistency))
       throw new InvalidRequestError(
         `${consistencyName(options.consistency)} consistency is not supported by ${plan.isSelect ? "a computed query: store it as a view with REFRESH ON COMMIT" : "PREVIEW"}`,
@@ -121,8 +126,9 @@ export class PreviewExecution {
     now.writeUIntBE(id.readUInt16BE() === MAGIC ? id.readUIntBE(2, 6) : nowMs, 2, 6)
     const parameters = newParameters(plan.types, [...values, now])
     const use = { what: plan.isSelect ? "This query" : "PREVIEW", advice: limitAdvice(plan), baseBytes: BASE_BYTES }
-    const request = this.#requestOf(plan, use, parameters, options, reply)
-    await this.#admitViews(plan, options, nowMs, reply)
+    const deadlineMs = options.deadlineMs ?? clock.monotonicMs() + MAX_SECONDS * 1000
+    const checks = await this.#admitViews(plan, options, nowMs, reply)
+    const request = this.#requestOf(plan, use, parameters, options, reply, { deadlineMs, checks })
     // No other statement, values, role or level may continue with these rows.
     const nameOf = (): string =>
       md5(
@@ -144,12 +150,7 @@ export class PreviewExecution {
       })
     if (page.pagingState === null) workspaces.release(workspace)
     else workspaces.keep(nameOf(), workspace)
-    const subject = plan.isSelect ? "The query" : "The preview"
-    const warnings = [
-      ...(reply.warnings ?? []),
-      ...(pagingState === null ? plan.warnings : []),
-      ...(workspace.omittedRows > 0 ? [`${subject} ${omissionWarning(workspace.omittedRows)}`] : []),
-    ]
+    const warnings = [...(reply.warnings ?? []), ...(pagingState === null ? plan.warnings : [])]
     if (warnings.length > 0) reply.warnings = warnings
     const next = page.pagingState && Buffer.concat([id, page.pagingState])
     reply.rows(page.metadata, options.skipMetadata, metadataChanged, next, page.count, page.rows)
@@ -185,14 +186,20 @@ export class PreviewExecution {
     return this.#maskedPlans.get(prepared) as CompiledPreview
   }
 
-  /** Waits for the stages and short builds of the views in FROM, and adds the warnings that a SELECT on them would get. */
-  async #admitViews({ sources }: CompiledPreview, options: QueryOptions, nowMs: number, reply: Reply): Promise<void> {
-    for (const view of sources.filter(({ kind }) => kind === "view")) {
-      await this.#viewReads.current.wait(view, options, reply)
-      const admit = (): Promise<void> | null => this.#viewReads.admit(view)
-      for (let wait = admit(); wait !== null; wait = admit()) await wait
+  /** Treats the views in FROM as a SELECT on them would, and returns the checks for their omitted rows. */
+  async #admitViews(
+    { sources }: CompiledPreview,
+    options: QueryOptions,
+    nowMs: number,
+    reply: Reply,
+  ): Promise<CommandCheck[]> {
+    const views = sources.filter(({ kind }) => kind === "view")
+    for (const view of views) {
+      await this.#viewReads.admit(view, options.deadlineMs)
+      await this.#viewReads.current.wait(view, options)
       this.#viewReads.begin(view, Math.floor(nowMs / 1000), reply)
     }
+    return views.flatMap((view) => this.#viewReads.omissionCheck(view) ?? [])
   }
 
   /** PREVIEW counts as filtering, and so is either refused or free to read anything. */
@@ -210,13 +217,15 @@ export class PreviewExecution {
     parameters: Parameters,
     options: QueryOptions,
     reply: Reply,
+    { deadlineMs, checks }: { readonly deadlineMs: number; readonly checks: readonly CommandCheck[] },
   ): ComputingOptions {
-    const { coordinator, clock, metadata } = this.#deps
+    const { coordinator, metadata } = this.#deps
     const time = options.deadlineMs === undefined ? `${MAX_SECONDS} seconds` : "its USING TIMEOUT"
     const { consistency } = options
     const { trace } = coordinator.tracing
     const { watch } = reply
-    const read: ComputingOptions["readStored"] = (command, sink) => {
+    const read: ComputingOptions["readStored"] = async (command, sink) => {
+      for (const check of checks) check(command)
       const before = sink.rowsExamined ?? 0
       return readStored(this.#deps, { trace, watch }, command, levelOf(command, consistency), sink).finally(() =>
         watch?.examined((sink.rowsExamined ?? 0) - before),
@@ -230,7 +239,7 @@ export class PreviewExecution {
       consistency,
       trace,
       readStored: (isSelect ? this.#guardrails?.storedReads(read, consistency, reply) : null) ?? read,
-      deadlineMs: options.deadlineMs ?? clock.monotonicMs() + MAX_SECONDS * 1000,
+      deadlineMs,
       timeoutError: () => new InvalidRequestError(`${what} cannot run for more than ${time}: ${advice}`),
     })
   }

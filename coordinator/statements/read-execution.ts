@@ -24,6 +24,7 @@ import { hasReadClauses } from "../../data/store/read-command.ts"
 import type { TransactionExecution } from "./transaction-execution.ts"
 import { readsInTransaction, sourceOf } from "./transaction-levels.ts"
 import { belongsToTotalsView } from "../../data/views/view-forms.ts"
+import { readersWait } from "../../data/views/view-maintenance.ts"
 import { TotalsReader } from "./computed-reads.ts"
 import { virtualReader } from "./virtual-reader.ts"
 
@@ -102,11 +103,35 @@ export class ReadExecution {
     const usedPlan = (rewriting && chooseRewrite(rewriting, options, this.#deps, session)) ?? chosenPlan
     if (isTransaction || usedPlan.standIn?.needs === "transaction")
       return finishAsync(this.#transactions.page(usedPlan, options, reply, isChanged), reply, session)
-    const wait = this.#viewReads.current.wait(usedPlan.table, options, reply)
-    if (wait === null) return this.#read(usedPlan, options, reply, isChanged, session)
-    session?.event("Waiting for the stages of the view")
-    const read = this.#read.bind(this, usedPlan, copyOptions(options), reply, isChanged, session)
-    replyOnFailure(wait.then(read), reply, session)
+    const { table } = usedPlan
+    if (table.view === null) return this.#read(usedPlan, options, reply, isChanged, session)
+    validateForRead(options.consistency)
+    if (isSerial(options.consistency))
+      throw this.#viewReads.serialRefusal(table, options.consistency, sourceOf(usedPlan)?.isScan)
+    const built = this.#viewReads.admit(table, options.deadlineMs)
+    if (built === null && !readersWait(table)) return this.#read(usedPlan, options, reply, isChanged, session)
+    replyOnFailure(this.#readAfter(built, usedPlan, copyOptions(options), reply, isChanged, session), reply, session)
+  }
+
+  /** Reads a view after its build and its stages. */
+  async #readAfter(
+    built: Promise<void> | null,
+    plan: ReadPlan,
+    given: QueryOptions,
+    reply: Reply,
+    metadataChanged: boolean,
+    session: TraceSession | null,
+  ): Promise<void> {
+    const { current } = this.#viewReads
+    const options = { ...given, consistency: current.levelFor(plan.table, given.consistency) }
+    if (built !== null) await built
+    const wait = current.wait(plan.table, options)
+    if (wait !== null) {
+      session?.event("Waiting for the stages of the view")
+      await wait
+      await this.#viewReads.admit(plan.table, options.deadlineMs)
+    }
+    this.#read(plan, options, reply, metadataChanged, session)
   }
 
   /**
@@ -133,22 +158,14 @@ export class ReadExecution {
     const { table, checkedAgainst } = requestedPlan
     let nowSeconds = this.#requestClock.nowSeconds(options)
     if (table.view !== null) {
-      if (isSerial(options.consistency))
-        throw this.#viewReads.serialRefusal(table, options.consistency, sourceOf(requestedPlan)?.isScan)
-      const buildWait = this.#viewReads.admit(table, options.deadlineMs)
-      if (buildWait !== null)
-        return replyOnFailure(
-          buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),
-          reply,
-          session,
-        )
       nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
       this.#viewReads.scans.warn(requestedPlan, reply)
     }
     const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
+    const check = table.view === null ? null : this.#viewReads.omissionCheck(table)
     const hasClauses = hasReadClauses(options)
     const direct =
-      session === null && !hasClauses && checkedAgainst === undefined && !belongsToTotalsView(table)
+      session === null && !hasClauses && checkedAgainst === undefined && check === null && !belongsToTotalsView(table)
         ? plan.direct
         : null
     if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
@@ -166,6 +183,7 @@ export class ReadExecution {
     run.table = plan.table.id
     run.reply = reply
     run.select = select
+    run.check = check
     run.warnings = plan.warnings
     run.session = session
     run.consistency = options.consistency

@@ -91,6 +91,7 @@ function rewriteObstacle(
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return NOT_COVERED
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE
+  if (index === undefined && !isRefused && deps.omittedRows.of(view) > 0) return "it omits rows"
   if (index === undefined)
     return (
       transactionObstacle(plan, consistency, deps) ?? viewObstacle(view, levelOf(plan, consistency), deps, isRefused)

@@ -21,6 +21,7 @@ import { OPERATION, type RequestLatencies } from "../requests/request-latencies.
 import type { TraceSession } from "./tracing.ts"
 import { INDEX_TURN_MS, isTurnOver } from "../../runtime/turn-budget.ts"
 import type { RowSink } from "../../data/store/local-store.ts"
+import type { CommandCheck } from "../views/omissions/omitted-rows.ts"
 import { KeyReadAhead } from "./key-read-ahead.ts"
 import { MAX_OVERDUE_READS } from "./running-statements.ts"
 
@@ -99,6 +100,7 @@ export class ReadRun implements Completion {
   session: TraceSession | null = null
   consistency: Consistency = 1
   reader: ViewReader | null = null
+  check: CommandCheck | null = null
   /** Called before the response, with the rows that the page has sorted and returned. */
   onSorted: ((sortedRows: number, count: number) => void) | null = null
   clauses: ReadClauses | null = null
@@ -172,6 +174,7 @@ export class ReadRun implements Completion {
       if (command.target.kind === "range") this.#isScan = true
       this.#keyspace = command.table.kind === "virtual" ? null : command.table.keyspace
       this.#checkSerial(command)
+      this.check?.(command)
       this.#isStarting = true
       this.#isDone = false
       if (this.#hasWaited && this.reader === null && !isSerial(this.consistency))
@@ -331,6 +334,7 @@ export class ReadRun implements Completion {
     this.#serialKey = null
     this.reader?.close?.()
     this.reader = null
+    this.check = null
     this.onSorted = null
     this.clauses = null
     this.reply = null

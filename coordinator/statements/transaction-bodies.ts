@@ -18,6 +18,7 @@ import type { TableSchema } from "../../data/schema/schema.ts"
 import { belongsToTotalsView } from "../../data/views/view-forms.ts"
 import { completed } from "../../runtime/completed.ts"
 import { locksTables } from "../transactions/read-needs.ts"
+import type { CommandCheck } from "../views/omissions/omitted-rows.ts"
 import type { TotalsReader } from "./computed-reads.ts"
 import { sourceOf } from "./transaction-levels.ts"
 import { rowsOf } from "../../cql/transactions/transaction-result.ts"
@@ -34,13 +35,14 @@ export interface BodyContext {
   /** These add the guardrails and limits. */
   guardRead(plan: ReadPlan): ReadPlan
   guardWrite(encode: Encode): Encode
+  omissionCheck(table: TableSchema): CommandCheck | null
   totalsReader(view: TableSchema, nowSeconds: number, deadlineMs: number): TotalsReader
 }
 
 /** One page of a SELECT. */
 export function pageBody(
   plan: ReadPlan,
-  { options, nowSeconds, guardRead, totalsReader, watch }: BodyContext,
+  { options, nowSeconds, guardRead, omissionCheck, totalsReader, watch }: BodyContext,
 ): Body<Page> {
   const select = guardRead(plan).bind(options, nowSeconds)
   const next = (): ReadCommand | null => {
@@ -56,7 +58,9 @@ export function pageBody(
     sources: source === null ? [] : [source],
     async run(scope) {
       const totals = belongsToTotalsView(plan.table) ? totalsReader(plan.table, nowSeconds, scope.deadlineMs) : null
+      const check = omissionCheck(plan.table)
       const read = (command: ReadCommand): Promise<void> => {
+        check?.(command)
         if (totals !== null) return completed((done) => totals.read(command, CONSISTENCY.quorum, select, { done }))
         return source === null ? scope.read(command, select) : scope.readSource(source, command, select)
       }

@@ -164,7 +164,7 @@ export class TransactionExecution {
   }
 
   #context(given: QueryOptions, reply: Reply, batch: Work["batch"]): Omit<BodyContext, "nowSeconds"> {
-    const { deps, guardrails, limits } = this.#parts
+    const { deps, guardrails, limits, viewReads } = this.#parts
     // An observer would take the reads of aborted attempts for those of the request.
     const { observer: _observer, ...options } = copyOptions(given)
     const requester = { client: reply.client, trace: deps.coordinator.tracing.trace, isSerial: true as const }
@@ -181,6 +181,7 @@ export class TransactionExecution {
         ),
       maxBytes: deps.coordinator.maxMutationBytes,
       guardRead: (plan) => guardrails?.read(plan, reply) ?? plan,
+      omissionCheck: (table) => viewReads.omissionCheck(table),
       guardWrite: (encode) => (context) => {
         deps.scripts?.begin()
         const count = encode(context)

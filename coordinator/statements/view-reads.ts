@@ -1,18 +1,20 @@
-// The extra steps in reading a materialized view: briefly waiting for a build, choosing the time at which TTLs are
-// evaluated, and warning the client if the view may be incomplete or stale.
+// The extra steps in reading a materialized view: waiting for its build, choosing the time at which TTLs are evaluated,
+// failing where it lacks rows, and warning the client if it lags.
 import { type Consistency, InvalidRequestError, OverloadedError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/views/stored/refresh-option.ts"
-import { MAX_KEY_SIZE } from "../../data/ring/partition-key.ts"
+import { OMISSION_CAUSES } from "../../cql/explain/view-failure.ts"
+import { isExtendedView } from "../../cql/select/sql-reads.ts"
 import type { TableId, TableSchema } from "../../data/schema/schema.ts"
-import { isRefreshed, maintenanceOf } from "../../data/views/view-maintenance.ts"
+import { isImmediate, isRefreshed, isSynchronous, maintenanceOf } from "../../data/views/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
+import type { CommandCheck, OmittedRows } from "../views/omissions/omitted-rows.ts"
 import {
   type Refresh,
-  allViews,
+  allDefinedViews,
   buildState,
+  deferredIn,
   isCatchingUp,
   refreshedAt,
   refreshesBehind,
@@ -22,22 +24,21 @@ import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName, shownName } from "../../data/schema/logical-schema.ts"
-import { SWITCH_WAIT_MS } from "./pending-versions.ts"
+import { storesRows } from "../../data/views/view-forms.ts"
+import { deferredError } from "../views/waits/wait-errors.ts"
+import { BuildWaits, notBuiltError } from "./build-waits.ts"
 import { CurrentReads } from "./current-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { whyNotAtomic } from "../../data/views/atomic-views.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import { ScanWarnings } from "./scan-warnings.ts"
 
-/**
- * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
- * get all rows instead of a warning.
- */
+/** How long reads wait for a Cassandra-style view that is being built. A small build ends within this time. */
 const SHORT_BUILD_MS = 1000
-const POLL_MS = 10
 
 interface Caveat {
-  readonly state: ReturnType<typeof buildState>
+  /** "partial" is a Cassandra-style view that is being built. A view that "lags" lacks only recent writes. */
+  readonly state: ReturnType<typeof buildState> | "partial" | "lags"
   readonly refreshedAtSeconds: number | null
   readonly refreshes: readonly Refresh[]
 }
@@ -49,6 +50,8 @@ export class ViewReads {
   readonly #clock: Clock
   readonly #omittedRows: OmittedRows
   readonly #stalls: ViewStalls
+  readonly #builds: BuildWaits
+  readonly #coordinator: ExecutorDeps["coordinator"]
   /** The warnings that follow from the definition of a view. */
   readonly #differences = new WeakMap<TableSchema, readonly string[]>()
   #snapshot: Snapshot | null = null
@@ -56,13 +59,15 @@ export class ViewReads {
    * The state of each view that is not fully built, or that depends on refreshes.
    */
   readonly #caveats = new Map<TableId, Caveat>()
-  /** For each view that is being built, the time until which its reads wait. */
+  /** For each partial view, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
 
   constructor(deps: ExecutorDeps) {
     this.current = new CurrentReads(deps)
     this.scans = new ScanWarnings(deps)
     this.#stalls = deps.viewStalls
+    this.#builds = new BuildWaits(deps)
+    this.#coordinator = deps.coordinator
     this.#metadata = deps.metadata
     this.#clock = deps.clock
     this.#omittedRows = deps.omittedRows
@@ -80,31 +85,32 @@ export class ViewReads {
   }
 
   /**
-   * Returns null if the view can be read now. Otherwise returns a promise, after which the caller must call this again.
-   * Throws InvalidRequestError for a dropped view.
+   * Returns null if the view can be read now, and otherwise a promise that resolves once it can. Throws or rejects with
+   * InvalidRequestError for a dropped, deferred or wrong view, and with OverloadedError for one that is not built in time.
    */
-  admit(view: TableSchema, deadlineMs: number = Infinity): Promise<void> | null {
-    const { schema } = this.#metadata.current()
-    if (schema.tableById(view.id) === null)
-      throw schema.table(view.keyspace, shownName(view)) === null
-        ? new InvalidRequestError(`table ${shownName(view)} does not exist`)
-        : new OverloadedError(`Materialized view ${shownFullName(view)} changed while the read waited for it`)
-    if (this.#caveatOf(view)?.state !== "building") return null
+  admit(view: TableSchema, deadlineMs?: number): Promise<void> | null {
+    const state = this.#stateOf(view)
+    const stall = this.#stalls.of(view)
+    if (state !== "building" && state !== "partial" && stall?.isLasting !== true) return null
     const nowMs = this.#clock.monotonicMs()
-    const untilMs =
-      this.#waitUntilMs.get(view.id) ?? nowMs + (view.descriptor.isFilling ? SWITCH_WAIT_MS : SHORT_BUILD_MS)
+    const endMs = deadlineMs ?? nowMs + this.#coordinator.timeouts.readMs
+    if (state === "building") return this.#wait(view, state, endMs)
+    if (stall?.isLasting === true) return this.#builds.untilRecovered(view, stall, endMs)
+    const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
     this.#waitUntilMs.set(view.id, untilMs)
-    if (nowMs < Math.min(untilMs, deadlineMs)) return this.#clock.sleep(POLL_MS)
-    this.checkFilled(view)
-    return null
+    return nowMs < untilMs ? this.#wait(view, state, Math.min(untilMs, deadlineMs ?? Infinity)) : null
   }
 
-  /** Throws OverloadedError. Unlike those of a new view, this view's readers expect all rows. */
-  checkFilled(view: TableSchema): void {
-    if (this.#metadata.current().schema.tableById(view.id)?.descriptor.isFilling === true)
-      throw new OverloadedError(
-        `Materialized view ${shownFullName(view)} cannot be read until a replacement is built: WAIT FOR VIEW waits for that`,
-      )
+  /** Returns the test that each command of a read must pass, or null. A Cassandra-style view only warns. */
+  omissionCheck(table: TableSchema): CommandCheck | null {
+    const check = table.view && this.#omittedRows.checkFor(table)
+    return check !== null && this.#isExtended(table) ? check : null
+  }
+
+  /** Like `begin`, but throws where a read would wait for the build. */
+  explain(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): void {
+    if (this.#stateOf(view) === "building") throw notBuiltError(this.#ownerOf(view))
+    this.begin(view, nowSeconds, reply)
   }
 
   /**
@@ -113,12 +119,12 @@ export class ViewReads {
    */
   begin(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
     const omitted = this.#omittedRows.of(view)
-    if (omitted > 0) warn(reply, view, omissionWarning(omitted))
+    if (omitted > 0 && !this.#isExtended(view))
+      warn(reply, view, `omits ${omitted} ${omitted === 1 ? "row" : "rows"} of its input: ${OMISSION_CAUSES.key}`)
     const stall = this.#stalls.of(view)
-    if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
+    if (stall !== null) warn(reply, view, `may differ from its query: ${stall.cause}. See system_views.view_status`)
     if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
-    // An index is as stale as its view.
-    const owner = this.#metadata.current().schema.tableById(view.view?.innerOf ?? 0) ?? view
+    const owner = this.#ownerOf(view)
     const caveat = this.#caveatOf(owner)
     if (caveat === undefined) return nowSeconds
     const warning = warningOf(owner, caveat, nowSeconds)
@@ -138,6 +144,37 @@ export class ViewReads {
     return texts
   }
 
+  async #wait(view: TableSchema, state: Caveat["state"], deadlineMs: number): Promise<void> {
+    await this.#builds.until(() => this.#stateOf(view) === state, deadlineMs)
+    if (this.#stateOf(view) === "building") throw await this.#builds.failure(this.#ownerOf(view))
+  }
+
+  /** Throws for a view that is dropped, replaced or deferred. */
+  #stateOf(view: TableSchema): Caveat["state"] {
+    const snapshot = this.#metadata.current()
+    const { schema } = snapshot
+    const current = schema.tableById(view.id)
+    if (current === null)
+      throw schema.table(view.keyspace, shownName(view)) === null
+        ? new InvalidRequestError(`table ${shownName(view)} does not exist`)
+        : new OverloadedError(`Materialized view ${shownFullName(view)} changed while the read waited for it`)
+    const state = this.#caveatOf(view)?.state ?? "built"
+    if (state === "deferred") throw deferredError(deferredIn(snapshot, current) as TableSchema)
+    return state
+  }
+
+  /** An index is as stale as its view. */
+  #ownerOf(view: TableSchema): TableSchema {
+    const { schema } = this.#metadata.current()
+    return schema.tableById(view.view?.innerOf ?? view.id) ?? view
+  }
+
+  #isExtended(view: TableSchema): boolean {
+    const { schema } = this.#metadata.current()
+    const current = schema.tableById(view.id)
+    return current === null || isExtendedView(current, schema)
+  }
+
   #caveatOf({ id }: TableSchema): Caveat | undefined {
     const snapshot = this.#metadata.current()
     if (snapshot !== this.#snapshot) this.#follow(snapshot)
@@ -147,17 +184,15 @@ export class ViewReads {
   #follow(snapshot: Snapshot): void {
     this.#snapshot = snapshot
     this.#caveats.clear()
-    for (const view of allViews(snapshot)) {
-      const built = buildState(snapshot, view)
-      const isEmptied = built === "built" && isRefreshed(view) && view.view?.needsRebuild === true
-      const state = isEmptied || view.descriptor.isFilling || isCatchingUp(snapshot, view) ? "building" : built
+    for (const view of allDefinedViews(snapshot)) {
+      const state = stateOf(snapshot, view)
       const refreshedAtSeconds = refreshedAt(snapshot, view)
       const refreshes = refreshesBehind(snapshot, view)
       if (state !== "built" || refreshes.length > 0)
         this.#caveats.set(view.id, { state, refreshedAtSeconds, refreshes })
     }
     for (const id of this.#waitUntilMs.keys())
-      if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
+      if (this.#caveats.get(id)?.state !== "partial") this.#waitUntilMs.delete(id)
   }
 }
 
@@ -165,16 +200,21 @@ function warn(reply: Pick<Reply, "warnings">, view: TableSchema, warning: string
   reply.warnings = [...(reply.warnings ?? []), `Materialized view ${shownFullName(view)} ${warning}`]
 }
 
-export function omissionWarning(rows: number): string {
-  return (
-    `omits ${rows} ${rows === 1 ? "row" : "rows"} of its input: a key is longer than ${MAX_KEY_SIZE} bytes, a collection is too ` +
-    "large for UNNEST, or a value fails that it joins by or unnests. Change or exclude such rows"
-  )
+function stateOf(snapshot: Snapshot, view: TableSchema): Caveat["state"] {
+  const { schema } = snapshot
+  const chain = chainOf(schema, view)
+  if (deferredIn(snapshot, view) !== null) return "deferred"
+  if (view.descriptor.isFilling === true || (isRefreshed(view) && view.view?.needsRebuild === true)) return "building"
+  // Without entries, a read computes from the table whatever the replicas have not counted yet.
+  if (buildState(snapshot, view) === "building" && chain.some(storesRows))
+    return isExtendedView(view, schema) ? "building" : "partial"
+  if (!isCatchingUp(snapshot, view)) return "built"
+  return isImmediate(view) && !isSynchronous(view) ? "lags" : "building"
 }
 
 function warningOf(view: TableSchema, { state, refreshes }: Caveat, nowSeconds: number): string | null {
-  if (state === "building") return "is being built and may lack rows: WAIT FOR VIEW waits for the build to finish"
-  if (state === "deferred") return "is deferred: REFRESH MATERIALIZED VIEW fills it"
+  if (state === "partial") return "is being built and may lack rows: WAIT FOR VIEW waits for the build to finish"
+  if (state === "lags") return "is catching up with the writes since its last refresh: WAIT FOR VIEW waits for that"
   for (const { view: refreshed, atSeconds } of refreshes) {
     const { maxStalenessSeconds } = maintenanceOf(refreshed)
     const ageSeconds = nowSeconds - atSeconds

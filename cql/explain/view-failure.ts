@@ -1,6 +1,6 @@
 // Writes the message that a client gets when an expression of a view fails: the cause, the place and a remedy.
 import { FIRST_COMPUTED_ID, unwrappedKeyColumns } from "../../data/entries/view-shape.ts"
-import { partitionKeyValues } from "../../data/ring/partition-key.ts"
+import { MAX_KEY_SIZE, partitionKeyValues } from "../../data/ring/partition-key.ts"
 import { decodeClustering } from "../../data/rows/row-format.ts"
 import { unwrappedName, unwrappedType } from "../../data/schema/logical-columns.ts"
 import { shownFullName, shownName } from "../../data/schema/logical-schema.ts"
@@ -10,7 +10,12 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { lookupIn, rootsOf, upstreamOf } from "../../data/views/stages.ts"
 import { FunctionFailureError } from "../errors.ts"
 import { failsItself } from "../expressions/fallible-expressions.ts"
-import type { FailedExpression, FailedRow, ViewFailure } from "../functions/view-failure.ts"
+import {
+  type FailedExpression,
+  type FailedRow,
+  OmittedRowFailure,
+  type ViewFailure,
+} from "../functions/view-failure.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { cqlLiteral } from "../terms/cql-literal.ts"
 import {
@@ -39,7 +44,16 @@ const REMEDIES: Readonly<Record<string, string>> = {
   numeric_value_out_of_range: ". Use a wider type, such as bigint or decimal",
 }
 
-export function explainFailure(failure: ViewFailure, { schema, table, seesRows }: FailureReader): FunctionFailureError {
+export const OMISSION_CAUSES: Readonly<Record<OmittedRowFailure["cause"], string>> = {
+  key: `a key or an argument of an aggregate is longer than ${MAX_KEY_SIZE} bytes`,
+  collection: "a collection is too large for UNNEST",
+  value: "a value fails that it joins by or unnests",
+  unknown: "a key or a collection is too large, or a value fails that it joins by or unnests",
+}
+
+export function explainFailure(failure: ViewFailure, reader: FailureReader): FunctionFailureError {
+  if (failure instanceof OmittedRowFailure) return explainOmission(failure, reader)
+  const { schema, table, seesRows } = reader
   const { message, functionName: condition, row } = failure
   const expression = failure.expression?.() ?? null
   const source = expression?.table ?? table
@@ -52,6 +66,16 @@ export function explainFailure(failure: ViewFailure, { schema, table, seesRows }
   const key = row !== null && seesRows(roots) && !mayHavePlaceholders(row.table, upstream) ? keyText(row) : ""
   const where = (place.length > 0 ? ` in ${place.join(" of ")}` : "") + (key && `, for the row with ${key}`)
   return new FunctionFailureError("system", condition, [], `${message}${where}${REMEDIES[condition] ?? ""}`)
+}
+
+function explainOmission(failure: OmittedRowFailure, { schema, seesRows }: FailureReader): FunctionFailureError {
+  const { cause, rowName, functionName: condition } = failure
+  const view = schema.table(failure.view.keyspace, shownName(failure.view))
+  const subject = view?.kind === "view" ? `Materialized view ${shownFullName(view)}` : "The query"
+  const row =
+    rowName !== "" && seesRows(view === null ? [] : rootsOf(view, schema)) ? `the row with ${rowName}` : "a row"
+  const text = `${subject} cannot hold ${row} of its input, which this read may need: ${OMISSION_CAUSES[cause]}. Change or exclude that row`
+  return new FunctionFailureError("system", condition, [], text)
 }
 
 /** A stored failure lacks its expression, so this lists the few that can have caused it. */
@@ -98,7 +122,7 @@ function writtenColumn({ name: stored }: ColumnSchema, { view }: TableSchema): S
 }
 
 /** Names the columns that identify the base row, except those that the compiler made up. */
-function keyText({ table, key, clustering }: FailedRow): string {
+export function keyText({ table, key, clustering }: FailedRow): string {
   const { view } = table
   const held = view === null || view.join !== undefined ? [] : unwrappedKeyColumns(view)
   const isAdded = (id = -1): boolean => id >= FIRST_COMPUTED_ID || view?.newKeyColumns.includes(id) === true

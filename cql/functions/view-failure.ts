@@ -31,6 +31,21 @@ export class ViewFailure extends FunctionFailureError {
   }
 }
 
+/** A read needs a row that its view omits (coordinator/views/omissions). */
+export class OmittedRowFailure extends ViewFailure {
+  readonly view: TableSchema
+  override readonly cause: "key" | "collection" | "value" | "unknown"
+  /** The row's key as a condition, which not every client may see. It may be empty. */
+  readonly rowName: string
+
+  constructor(view: TableSchema, cause: OmittedRowFailure["cause"], rowName: string) {
+    super("program_limit_exceeded", "The result needs an omitted row", null)
+    this.view = view
+    this.cause = cause
+    this.rowName = rowName
+  }
+}
+
 /** Notes that the error of an expression, if it is one, came from the row at `bytes[from, ...)` of the partition `key`. */
 export function inRow(error: unknown, table: TableSchema, key: Uint8Array, bytes: Buffer, from: number): unknown {
   if (error instanceof ViewFailure && error.expression !== null) {

@@ -64,10 +64,6 @@ export class RecordedRequest implements RequestObserver {
     }) as S
   }
 
-  readingBelowQuorum(): void {
-    this.#unwritten = { ...this.#unwritten, isBelowQuorum: true }
-  }
-
   conditional<R extends ConditionalSteps>(request: R): R {
     return spied<ConditionalSteps>(request, {
       // Only the last round's read decides the result.

@@ -79,8 +79,6 @@ export interface RequestRecord {
   readonly tested?: readonly string[]
   /** For a SELECT, the columns that its result depends on. */
   readonly selected?: readonly string[]
-  /** See `RequestObserver.readingBelowQuorum`. */
-  readonly isBelowQuorum?: boolean
   /** The asynchronous views that a query reads, each with the tables that feed it. */
   readonly asynchronous?: readonly { readonly view: string; readonly tables: readonly string[] }[]
   /** The views that a WAIT FOR VIEW covers, including those that they select from. */

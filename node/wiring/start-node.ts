@@ -71,7 +71,10 @@ export async function startNode(parts: NodeParts): Promise<void> {
   serveJoinRequests(parts)
   heartbeats.start()
   watch.start()
-  views.start((result) => parts.viewJobs.caughtUp(result))
+  views.start({
+    waitForStage: (result) => parts.viewJobs.caughtUp(result),
+    reportOmissions: (view) => parts.omittedRows.settled(view),
+  })
   hints.start(coordinator.deliverHint)
   mover.start()
   parts.damage?.start()

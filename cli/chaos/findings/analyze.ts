@@ -43,8 +43,6 @@ export interface Analysis {
   readonly findings: readonly Finding[]
   /** The writes that were applied twice if the requests that followed their failures were retries, which is not known. */
   readonly undecided: readonly Pick<Finding, "statement" | "count">[]
-  /** The reads of views with REFRESH ON COMMIT at a level that is too low to wait for their stages. */
-  readonly belowQuorum: readonly Pick<Finding, "statement" | "count">[]
   /** The reads of asynchronous views that came right after a write to their tables, without a wait. */
   readonly earlyViewReads: readonly (Pick<Finding, "statement" | "count"> & { readonly view: string })[]
 }
@@ -77,18 +75,10 @@ export async function analyze(
     ...errorsOf(history.requests, secrets),
     findings: occurrences.flatMap((each) => findingsOf(each, secrets)),
     undecided: findingsOf(appliedTwice.undecided.flat(), secrets).map(({ statement, count }) => ({ statement, count })),
-    belowQuorum: readsBelowQuorum(history.requests, secrets),
     earlyViewReads: findEarlyViewReads(history.requests)
       .slice(0, MAX_FINDINGS_PER_KIND)
       .map(({ view, reads }) => ({ view, statement: secrets.statement(reads[0] as Request), count: reads.length })),
   }
-}
-
-function readsBelowQuorum(requests: readonly Request[], secrets: Secrets): Analysis["belowQuorum"] {
-  const reads = requests.filter(({ isBelowQuorum }) => isBelowQuorum === true)
-  return [...Map.groupBy(reads, ({ statement }) => shapeOf(statement)).values()]
-    .slice(0, MAX_FINDINGS_PER_KIND)
-    .map((group) => ({ statement: secrets.statement(group[0] as Request), count: group.length }))
 }
 
 /** Merges the occurrences of each statement into one finding, whose example is the earliest of the most certain. */

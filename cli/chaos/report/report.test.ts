@@ -15,7 +15,6 @@ function reportWith(text: string, change: Partial<RunReport> = {}): Report {
     requests: 5,
     isComplete: true,
     undecided: [],
-    belowQuorum: [],
     earlyViewReads: [],
     errors: [{ atMs: 200, node: "node1", type: "WriteTimeout", statement: text }],
     errorCounts: { WriteTimeout: 1 },
@@ -71,5 +70,4 @@ test.each([textReport, htmlReport])("%o merges the runs' findings, and says when
   expect(format(reportWith("x", { faults: [] }))).toContain("ended before the first fault")
   expect(format(reportWith("x", { isComplete: false }))).toContain("findings may be missing")
   expect(format(reportWith("x", { undecided: [{ statement: "UPDATE hits", count: 3 }] }))).toContain("UPDATE hits")
-  expect(format(reportWith("x", { belowQuorum: [{ statement: "SELECT n", count: 3 }] }))).toContain("SELECT n")
 })

@@ -30,7 +30,7 @@ export function runSummary(run: RunReport): string {
 
 /** What limits the meaning of a run's result. */
 export function warningsOf(
-  { requests, faults, isComplete, problems, undecided, belowQuorum, earlyViewReads }: RunReport,
+  { requests, faults, isComplete, problems, undecided, earlyViewReads }: RunReport,
   { profile }: Report,
 ): string[] {
   const warnings = problems.map((problem) => `Cluster failure: ${problem}`)
@@ -41,11 +41,6 @@ export function warningsOf(
     warnings.push(
       `A write that is not idempotent was applied with an unknown outcome, and an identical one followed (${counted(count, "time")}). ` +
         `Check that the application does not retry it: ${statement}`,
-    )
-  for (const { statement, count } of belowQuorum)
-    warnings.push(
-      `A view with REFRESH ON COMMIT and stages was read below QUORUM (${counted(count, "time")}). ` +
-        `With several replicas, such a read may miss recent writes: ${statement}`,
     )
   for (const { view, statement, count } of earlyViewReads)
     warnings.push(

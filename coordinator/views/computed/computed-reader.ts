@@ -26,8 +26,9 @@ export class ComputedReader extends ComputingRequest {
     this.check()
     if (!belongsToTotalsView(table)) return readStored({ ...command, deadlineMs }, sink).finally(() => this.check())
     if (command.aggregateLevel === undefined) {
-      if (hasTotals(table)) this.delay = "a mask, a failing expression or this query needs the single rows of its table"
-      return this.drive((await filledTable(this, table)).read(command, sink))
+      if (hasTotals(table))
+        this.delay = "a mask, a failing expression, an omitted row or this query needs the single rows of its table"
+      return this.readMemory(await filledTable(this, table), command, sink)
     }
     if (hasTotals(table) && !this.workspace.tables.has(table.id))
       return this.drive((await this.#groupsOf(table, command)).read(command, sink as AggregatesSink))
@@ -42,11 +43,12 @@ export class ComputedReader extends ComputingRequest {
     if (known !== undefined && wanted.startsWith(known.prefix)) return known.table
     const prefix = known === undefined ? wanted : ""
     const totals = await readTotals(this, RowCounter.of(view, this.options.schema), prefix)
-    if (known === undefined) this.workspace.omittedRows += totals.omitted
     const table = new GroupTable(view)
-    const top = prefix === "" ? topGroupsOf(view, this.options.schema) : null
+    // Only the rows tell which groups lack an omitted row.
+    const failures = totals.failures + totals.omitted
+    const top = prefix === "" && failures === 0 ? topGroupsOf(view, this.options.schema) : null
     function* fill(): Generator<void> {
-      yield* table.fill(top === null ? totals : yield* topGroups(top, totals))
+      yield* table.fill(top === null ? { groups: totals.groups, failures } : yield* topGroups(top, totals))
     }
     await this.drive(fill())
     this.#groups.set(view.id, { prefix, table })

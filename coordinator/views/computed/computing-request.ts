@@ -13,6 +13,8 @@ import type { TotalsCalls } from "../totals/totals-calls.ts"
 import type { ScanSource } from "./base-scan.ts"
 import type { Workspace, Workspaces } from "./workspaces.ts"
 import { type Parameters, withParameters } from "../../../cql/terms/parameters.ts"
+import { failureAmong } from "../omissions/missing-rows.ts"
+import type { MemoryTable } from "./memory-table.ts"
 
 export interface ComputingOptions {
   readonly schema: Schema
@@ -85,6 +87,14 @@ export abstract class ComputingRequest implements ScanSource {
       return false
     }
     while (this.within(runSlice)) await this.pause()
+  }
+
+  /** Rejects, and ends the request, if the command may need a row that the table omits. */
+  async readMemory(memory: MemoryTable, command: ReadCommand, sink: RowSink): Promise<void> {
+    const failure = failureAmong(memory.missing, command, command.table)
+    if (failure === null) return this.drive(memory.read(command, sink))
+    this.#end = () => failure
+    throw failure
   }
 
   /** Runs work that evaluates the expressions of a computed query. */

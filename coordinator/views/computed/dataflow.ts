@@ -138,10 +138,7 @@ export class Dataflow {
     const [{ step, groups }, { workspace }] = [new GroupCounter(this.#run, base, view), this.#run]
     return {
       step,
-      *take(rows) {
-        const omitted = yield* step.runAll(rows)
-        workspace.omittedRows += omitted
-      },
+      take: (rows) => step.runAll(rows),
       *finish() {
         const table = new GroupTable(view)
         yield* table.fill({ groups, failures: 0 })
@@ -164,13 +161,11 @@ export class Dataflow {
     }
   }
 
-  *#project(steps: Generator<void, number>, result: TableSchema, rows: InputRow[]): Generator<void> {
-    let step = steps.next()
-    for (; step.done !== true; step = steps.next()) {
+  *#project(steps: Generator<void>, result: TableSchema, rows: InputRow[]): Generator<void> {
+    while (steps.next().done !== true) {
       yield* this.push(result, rows.splice(0))
       yield
     }
-    this.#run.workspace.omittedRows += step.value
   }
 }
 

@@ -13,6 +13,8 @@ import { boundAfterRow, laterPartitions, restOfPartition } from "../../reads/rea
 import { isRowLive } from "../../reads/row-liveness.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
 import { holdsFailure, isOmitted } from "../entries/omission.ts"
+import { missingRowOf } from "../omissions/missing-keys.ts"
+import { withRow } from "../omissions/missing-rows.ts"
 import type { StageDeps } from "../stages/stage-deps.ts"
 import { type ChangeTracker, StageRows } from "../stages/stage-rows.ts"
 import { livePages, targetsOf } from "./base-scan.ts"
@@ -52,7 +54,7 @@ function readersOf({ id, keyspace }: TableSchema, { keyspaces }: Schema): number
   return count
 }
 
-/** Also counts the row if the view omits it. */
+/** Also notes the row if the view omits it. */
 export function* addEntries(
   run: ComputingRequest,
   base: TableSchema,
@@ -67,7 +69,8 @@ export function* addEntries(
     yield
   }
   const isSuspect = excessCount() + failedComputations() > problems || holdsFailure(base, row)
-  if (isSuspect && isOmitted(run.options.schema, base, view, row)) run.workspace.omittedRows++
+  if (isSuspect && isOmitted(run.options.schema, base, view, row))
+    memory.missing = withRow(memory.missing, missingRowOf(run.options.schema, base, view, row))
   yield
 }
 

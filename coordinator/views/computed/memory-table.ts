@@ -13,6 +13,7 @@ import { MIN_TOKEN, compareTokens, equalTokens, rangeContains, tokenOf } from ".
 import type { Token } from "../../../data/ring/topology.ts"
 import { compareBytes } from "../../../data/types/operations.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
+import type { MissingRow } from "../omissions/missing-rows.ts"
 
 const KEY_SIZE_AT = 8
 const KEY_AT = 12
@@ -24,6 +25,8 @@ const COMPARISONS_PER_STEP = 1024
 type Span = readonly [from: number, to: number]
 
 export class MemoryTable {
+  /** The rows that the table, a view, could not hold. */
+  missing: readonly MissingRow[] = []
   readonly #table: TableSchema
   readonly #out = new ByteWriter(256)
   #records: number[] = []

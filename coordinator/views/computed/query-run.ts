@@ -66,7 +66,7 @@ export class QueryRun extends ComputingRequest {
         ? refuseAggregates(command, sink)
         : this.drive(groups.read(command, sink as AggregatesSink))
     if (rows === undefined) throw new NeedsRowsError()
-    return this.drive(rows.read(command, sink))
+    return this.readMemory(rows, command, sink)
   }
 
   async #compute(options: QueryOptions, holdsRows: boolean): Promise<void> {

@@ -26,8 +26,6 @@ export interface Workspace {
   readonly tables: Map<TableId, MemoryTable>
   /** The views of a computed query that have totals. */
   readonly groups: Map<TableId, GroupTable>
-  /** The input rows that a view could not hold (entries/omission.ts). */
-  omittedRows: number
   bytes: number
 }
 
@@ -47,7 +45,7 @@ export class Workspaces {
 
   /** The caller must `keep` or `release` the workspace. Throws OverloadedError. */
   open(use: WorkspaceUse, nowMs: number): Workspace {
-    const workspace = { use, nowMs, tables: new Map(), groups: new Map(), omittedRows: 0, bytes: 0 }
+    const workspace = { use, nowMs, tables: new Map(), groups: new Map(), bytes: 0 }
     this.charge(workspace, use.baseBytes)
     return workspace
   }
@@ -82,7 +80,6 @@ export class Workspaces {
     this.charge(workspace, workspace.use.baseBytes - workspace.bytes)
     workspace.tables.clear()
     workspace.groups.clear()
-    workspace.omittedRows = 0
   }
 
   keep(name: string, workspace: Workspace): void {

@@ -8,12 +8,15 @@ import { bucketRange } from "../../cluster/ring-buckets.ts"
 import { isOmitted } from "../entries/omission.ts"
 import { KeyedRowSink, walkRows } from "../entries/row-walk.ts"
 import { baseTableOf } from "../state/view-state.ts"
+import { missingRowOf } from "./missing-keys.ts"
+import { type MissingRow, withRow } from "./missing-rows.ts"
 
 /** Rows by their replicas, whose ids are sorted and joined by commas. All of those replicas count the same rows. */
 export type ReplicaCounts = Record<string, number>
 
 export interface BucketCount {
   readonly rows: ReplicaCounts
+  missing: readonly MissingRow[]
   /** The first expiry in those rows, in seconds since 1970. */
   expiresAt?: number
 }
@@ -33,7 +36,7 @@ export async function countBucket(
   isStopped: () => boolean,
 ): Promise<BucketCount> {
   const snapshot = metadata.current()
-  const count: BucketCount = { rows: {} }
+  const count: BucketCount = { rows: {}, missing: [] }
   const view = snapshot.schema.tableById(id)
   const base = view && baseTableOf(snapshot, view)
   if (view === null || base === null) return count
@@ -43,7 +46,9 @@ export async function countBucket(
     const cells = row.cells.filter((cell) => isLiveCell(cell, nowSeconds))
     const marker = isLiveMarker(row.marker, nowSeconds) ? row.marker : null
     if (!read.includes(self) || (marker === null && cells.length === 0)) return
-    if (!isOmitted(snapshot.schema, base, view, { row: { ...row, marker, cells }, key, token })) return
+    const live = { row: { ...row, marker, cells }, key, token }
+    if (!isOmitted(snapshot.schema, base, view, live)) return
+    count.missing = withRow(count.missing, missingRowOf(snapshot.schema, base, view, live))
     const replicas = read.toSorted((a, b) => a - b).join()
     count.rows[replicas] = (count.rows[replicas] ?? 0) + 1
     for (const { expiresAt } of marker === null ? cells : [marker, ...cells])

@@ -4,6 +4,7 @@
 // INVARIANT: a bucket is on disk from before its first scan until a scan finds no omitted row. A restart scans them all.
 import { allDurable } from "../../../data/store/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema/schema.ts"
+import type { ReadCommand } from "../../../data/store/read-command.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { StateFile } from "../../../runtime/state-file.ts"
@@ -14,6 +15,7 @@ import type { OmissionMarks } from "../entries/omission-marks.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
 import { refreshedAt } from "../state/view-state.ts"
 import { type BucketCount, type CountDeps, type ReplicaCounts, countBucket } from "./count-bucket.ts"
+import { type MissingRow, failureAmong, summarized } from "./missing-rows.ts"
 import { type OmissionReportDeps, OmissionReports } from "./omission-reports.ts"
 import { maxOf } from "../../../data/support/arrays.ts"
 
@@ -36,6 +38,9 @@ export interface CountProgress {
   readonly marked: number
   readonly counted: number
 }
+
+/** Throws OmittedRowFailure if the command may need an omitted row. */
+export type CommandCheck = (command: ReadCommand) => void
 
 export class OmittedRows {
   readonly #deps: OmittedRowsDeps
@@ -90,9 +95,19 @@ export class OmittedRows {
     return this.#reports.totalOf(view)
   }
 
-  /** Resolves once the live nodes have been sent counts that cover this node's present marks. */
-  async settled(): Promise<void> {
-    const { marked } = this.progress
+  /** Returns the test that each command of a read of the view must pass, or null if the view omits no row. */
+  checkFor(view: TableSchema): CommandCheck | null {
+    const missing = this.#reports.missingIn(view)
+    if (missing === null) return null
+    return (command) => {
+      const failure = failureAmong(missing.get(command.table.id) ?? [], command, view)
+      if (failure !== null) throw failure
+    }
+  }
+
+  /** Resolves once the live nodes have been sent counts that cover this node's present marks, or those of one view. */
+  async settled(view?: TableId): Promise<void> {
+    const { marked } = view === undefined ? this.progress : this.progressOf([view])
     while (this.#counted < marked && !this.#task.isStopped) await this.#deps.clock.sleep(POLL_MS)
   }
 
@@ -108,15 +123,20 @@ export class OmittedRows {
     const startMs = clock.monotonicMs()
     if (startMs < this.#pauseUntilMs) return this.#task.runAt(this.#pauseUntilMs)
     const views: Record<TableId, ReplicaCounts> = {}
+    const missing: Record<TableId, readonly MissingRow[]> = {}
     for (const [view, counts] of this.#counts) {
       const rows = await this.#countView(view, counts)
       if (this.#task.isStopped) return
-      if (counts.size === 0) this.#counts.delete(view)
-      else views[view] = rows
+      if (counts.size === 0) {
+        this.#counts.delete(view)
+        continue
+      }
+      views[view] = rows
+      missing[view] = summarized([...counts.values()].flatMap((count) => count?.missing ?? []))
     }
     const endMs = clock.monotonicMs()
     this.#pauseUntilMs = endMs + Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (endMs - startMs))
-    if (!(await this.#reports.publish(views))) this.#task.runAfter(RETRY_MS)
+    if (!(await this.#reports.publish(views, missing))) this.#task.runAfter(RETRY_MS)
     // A power loss could otherwise undo the deletion of a row whose bucket has been forgotten.
     await allDurable(this.#deps.store)
     await this.#save()

@@ -270,12 +270,12 @@ export class DirtyMarks {
   }
 
   /** Puts a taken mark back after an error. It keeps its number and its age. */
-  retry({ id, number, createdMs }: Mark, errorText: string): void {
+  retry({ id, number, createdMs }: Mark, cause: Error | string): void {
     this.#taken.delete(id)
     this.#mark(id, (mark, nowMs) => {
       mark.number = number
       mark.createdMs = createdMs
-      this.#failures.set(id, nextFailure(this.#failures.get(id) ?? null, errorText, nowMs))
+      this.#failures.set(id, nextFailure(this.#failures.get(id) ?? null, cause, nowMs))
     })
   }
 

@@ -1,5 +1,6 @@
 // Work of a stage that keeps failing: its back-off, and what the log says about it. A stage never gives up, because
 // its result would stay wrong.
+import { FunctionFailureError, InvalidRequestError } from "../../../cql/errors.ts"
 import type { StageDeps } from "./stage-deps.ts"
 
 export const RETRY_MS = 250
@@ -14,6 +15,8 @@ const MAX_TEXT_LENGTH = 300
 export interface Failure {
   /** The latest error. */
   readonly text: string
+  /** Whether the latest error comes from the rows themselves, so that no retry can succeed until they change. */
+  readonly isInRows: boolean
   readonly attempts: number
   readonly firstMs: number
   readonly lastMs: number
@@ -21,9 +24,10 @@ export interface Failure {
   readonly isShared?: boolean
 }
 
-export function nextFailure(previous: Failure | null, text: string, nowMs: number): Failure {
+export function nextFailure(previous: Failure | null, cause: Error | string, nowMs: number): Failure {
   return {
-    text: text.slice(0, MAX_TEXT_LENGTH),
+    text: (cause instanceof Error ? cause.message : cause).slice(0, MAX_TEXT_LENGTH),
+    isInRows: cause instanceof InvalidRequestError || cause instanceof FunctionFailureError,
     attempts: (previous?.attempts ?? 0) + 1,
     firstMs: previous?.firstMs ?? nowMs,
     lastMs: nowMs,

@@ -110,15 +110,15 @@ export class StagePages {
     return this.#rows
   }
 
-  /** Reports the error if it is a bug, and returns its text. */
-  failed(error: unknown): string {
+  /** Reports the error if it is a bug, and returns it as the cause of a failure. */
+  failed(error: unknown): Error | string {
     if (kindOfError(error) === "sharedState") throw error
     const text = error instanceof Error ? error.message : String(error)
     if (!this.isStopped && kindOfError(error) === "request" && text !== this.#lastBug) {
       this.#lastBug = text
       this.#deps.reportBug(error, `the stage ${this.result.keyspace}.${this.result.name}`)
     }
-    return text
+    return error instanceof Error ? error : text
   }
 
   /** Returns this node's index among the token's live replicas that are not ailing, or -1 if it is not a replica. */

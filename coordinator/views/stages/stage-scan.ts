@@ -66,7 +66,8 @@ export class StageScan {
     const { build, isComplete } = this.#options
     const throttle = build ?? { wait: () => clock.nextSlice() }
     const job = new RangeJob({ clock, ranges, throttle, shouldContinue: () => !pages.isStopped })
-    let [failed, errorText, inARow, isShared] = [0n, "", 0, false]
+    let [failed, inARow, isShared] = [0n, 0, false]
+    let cause: Error | string = ""
     const step = async (extents: Extent[]): Promise<number | undefined> => {
       if ((this.failure?.attempts ?? 0) < ATTEMPTS_IN_PLACE) return this.attempt(() => this.#page(extents))
       try {
@@ -78,7 +79,7 @@ export class StageScan {
         // All parts of a range have the same replicas.
         isShared = error instanceof UnavailableError || ++inARow > MAX_FAILURES_IN_A_ROW
         const buckets = narrow(extents, !isShared && kindOfError(error) !== "sharedState")
-        if (buckets !== 0n) errorText = pages.failed(error)
+        if (buckets !== 0n) cause = pages.failed(error)
         failed |= buckets
         this.failure &&= { ...this.failure, lastMs: clock.monotonicMs() }
         return 0
@@ -93,7 +94,7 @@ export class StageScan {
       return extents.length === 0
     })
     if (failed === 0n) this.failure = null
-    else await this.#backOff(errorText, isShared)
+    else await this.#backOff(cause, isShared)
     return failed
   }
 
@@ -109,10 +110,10 @@ export class StageScan {
     }
   }
 
-  async #backOff(errorText: string, isShared = false): Promise<void> {
+  async #backOff(cause: Error | string, isShared = false): Promise<void> {
     const { deps, pages, marks } = this.#parts
     const { clock } = deps
-    this.failure = { ...nextFailure(this.failure, errorText, clock.monotonicMs()), isShared }
+    this.failure = { ...nextFailure(this.failure, cause, clock.monotonicMs()), isShared }
     while (!pages.isStopped && clock.monotonicMs() < retryAtMs(this.failure, marks.isAwaited(this.#options.number)))
       await clock.sleep(RETRY_MS)
   }

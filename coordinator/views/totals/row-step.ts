@@ -21,6 +21,8 @@ import {
 import { type CellValue, columnValue, keyValue } from "../../../data/entries/view-values.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { holdsFailure, isOmitted } from "../entries/omission.ts"
+import { missingRowOf } from "../omissions/missing-keys.ts"
+import { OmittedRowFailure } from "../../../cql/functions/view-failure.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { GroupKeys } from "./group-keys.ts"
 import { tolerantSchema } from "../entries/tolerant-schema.ts"
@@ -87,20 +89,21 @@ export class RowStep {
     return excessCount() + failedComputations() > problems && this.#isOmitted(input)
   }
 
-  /** Like `run`, but yields after each row of the view. Returns the number of omitted rows. */
-  *runAll(inputs: readonly InputRow[]): Generator<void, number> {
+  /** Like `run`, but yields after each row of the view. Throws OmittedRowFailure. */
+  *runAll(inputs: readonly InputRow[]): Generator<void> {
     const mayHoldFailures = storesFailures(this.#base)
-    let omitted = 0
     for (const input of inputs) {
       const problems = excessCount() + failedComputations()
       if (this.#shape.unnest === null) this.#project(this.#base, input.primaryKey, input.cell)
       else yield* this.#projectElements(input)
       const isSuspect =
         excessCount() + failedComputations() > problems || (mayHoldFailures && holdsFailure(this.#base, input.keyed()))
-      if (isSuspect && this.#isOmitted(input)) omitted++
+      if (isSuspect && this.#isOmitted(input)) {
+        const { cause, name } = missingRowOf(this.#schema, this.#base, this.#view, input.keyed())
+        throw new OmittedRowFailure(this.#view, cause, name)
+      }
       yield
     }
-    return omitted
   }
 
   *#projectElements(input: InputRow): Generator<void> {
