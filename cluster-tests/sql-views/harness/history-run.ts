@@ -1,5 +1,6 @@
 // A run without faults, which is cheap enough for many definitions. Half of the views are created before the writes and
-// half during them. After each round of writes, and after each expiry, every view is compared with SQLite.
+// half during them. After each round of writes, and after each expiry, every view is compared with SQLite. One
+// is also compared during a build.
 import type { Environment } from "../../../simulation/cluster/environment.ts"
 import { oneIn, pick } from "../../../simulation/operator/draws.ts"
 import { type Feature, baseTables } from "./feature.ts"
@@ -59,6 +60,7 @@ export async function runHistory(feature: Feature, environment: Environment): Pr
     await session.run(exampleWrites(environment.seed, tables).filter(() => oneIn(random, 2)))
     await Promise.all([write(), set.create(drawn.slice(DEFINITIONS / 2).flat())])
     await set.check(READS)
+    await set.checkDuringBuild(drawn.at(-1)!)
     for (const jumps of [1, 2]) {
       await write()
       await set.check(READS)

@@ -3,7 +3,7 @@ import { expect } from "vitest"
 import { CONSISTENCY } from "../../../cql/errors.ts"
 import type { Random } from "../../../runtime/random.ts"
 import { oneIn, pick } from "../../../simulation/operator/draws.ts"
-import { NOTHING_FOUND } from "../../simulated/view-session.ts"
+import { NOTHING_FOUND, ViewSession } from "../../simulated/view-session.ts"
 import { type ConcurrentClient, type Feature, type View, createStatement } from "./feature.ts"
 import { ViewReader } from "./reads.ts"
 import { rowText } from "./rows.ts"
@@ -15,6 +15,8 @@ import type { Table } from "./tables.ts"
 const QUIET_JUMPS_MS = [0, 61_000, 600_000]
 const QUIET_MS = 1200
 const QUIET_ATTEMPTS = 3
+/** The last one outlasts the timeout of a read. */
+const BUILD_DELAYS_MS = [0, 1500, 5500]
 
 export class ViewSet {
   readonly views: View[] = []
@@ -85,6 +87,28 @@ export class ViewSet {
     const base = await this.readBase()
     await this.waitForViews()
     await this.compare(base, reads)
+  }
+
+  /**
+   * Creates a definition again, and reads its last view without a wait, while one node may hold up the build. Each read must
+   * be right, or fail for the build. REQUIRES: the tables are at rest.
+   */
+  async checkDuringBuild(views: readonly View[]): Promise<void> {
+    const [session, random] = [this.#session, this.#random.child("builds")]
+    const { name } = views.at(-1)!
+    const isExtended = session.stored.find((each) => each.name === name)!.view!.semantics === "sql"
+    if (this.#feature.compare !== undefined || !isExtended) return
+    using expected = new Sqlite(await this.readBase(), this.views)
+    await session.run(views.toReversed().map((view) => `DROP MATERIALIZED VIEW ${view.name}`))
+    const resume = new ViewSession(session.cluster).starve(pick(random, session.nodes))
+    await session.run(views.map(createStatement))
+    const reader = this.readers.find((each) => each.name === name)!
+    const read = (node: number): Promise<unknown> =>
+      reader
+        .scan(expected, { node, consistency: CONSISTENCY.one })
+        .catch((error: Error) => expect(error.message).toContain("cannot be read until it is built"))
+    await Promise.all([...session.nodes.map(read), session.sleep(pick(random, BUILD_DELAYS_MS)).then(resume)])
+    await this.waitForViews()
   }
 
   async expectCleanScrub(views: readonly View[] = this.views): Promise<void> {
