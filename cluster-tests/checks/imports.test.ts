@@ -45,7 +45,7 @@ const PARTS: Readonly<Record<string, string>> = {
   coordinator:
     "statements explain guardrails damage conversions transactions moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes builds replica.ts scans reads counters hints writes requests cluster",
   "coordinator/views":
-    "restart-checkpoint.ts computed jobs fills waits stages view-manager.ts refresh scrub omissions backfill outbox totals aggregates entries state",
+    "restart-checkpoint.ts computed jobs fills waits omissions stages view-manager.ts refresh scrub backfill outbox totals aggregates entries state",
   cql: "compile.ts matching preview transactions explain subscribe lifecycle describe roles rewrite schema fills views catalog writes constraints select select/sources select/run where expressions views/plan terms functions scripts java values protocol plan.ts copy-bound-values.ts forwarding-reply.ts request.ts audit-subject.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
   "cql/views":
     "translate choose-plan.ts written-key compile.ts cassandra-view.ts unique-keys.ts unique refusals.ts draft.ts resolve lower clock emit place rewrite bind query limits.ts stored plan",

@@ -1,7 +1,7 @@
 // After a fault, the listing of a filled table has the buckets that differ or cannot be checked, and no others.
 import { describe, expect, test } from "vitest"
 import { untilMembers } from "../simulated/members.ts"
-import { FillSession, HOURLY, HOUR_MS, READINGS, hoursOf } from "./fill-session.ts"
+import { FillSession, HOURLY, HOUR_MS, READINGS, START_MS, hoursOf } from "./fill-session.ts"
 
 const NODES = [1, 2, 3]
 const FIRST_BUILD = "-43 0 unverified"
@@ -116,4 +116,15 @@ test("an outage of a remote data centre lists nothing", async () => {
   await cluster.sleep(20_000)
   await session.wait()
   expect([await session.totals(), await session.listed()]).toEqual([hours.map((hour) => `a ${hour} 1`), [FIRST_BUILD]])
+})
+
+test("buckets that close while the view omits a row are listed, and cannot be recomputed", async () => {
+  const session = await FillSession.open()
+  await session.fillHours("", HOURLY.replace("sum(value)", "count(DISTINCT repeat('x', value))"))
+  await session.write("a", 0.1, 1)
+  await session.write("a", 0.2, 70_000)
+  await session.passTo(7.5)
+  await session.wait()
+  expect((await session.listed()).at(-1)).toMatch(/^(0|-\d+) 2 behind$/)
+  await expect(session.refresh(`hour >= ${START_MS}`)).rejects.toThrow("omits rows")
 })

@@ -75,3 +75,14 @@ test("the row would reveal that its masked divisor is 0", async () => {
   await node.prepareWith("GRANT UNMASK ON KEYSPACE ks TO u")
   for (const query of QUERIES) expect(await errorOf(node, "u", query)).toBe(inView("a / b", "id = 7"))
 })
+
+test("an omitted row is named under the same conditions", async () => {
+  const query = "SELECT g, count(DISTINCT repeat('x', 70000 * b)) AS q FROM ks.t GROUP BY g"
+  const node = await withView(query, " WITH security = 'definer'")
+  await node.prepareWith("GRANT SELECT ON ks.v TO u")
+  for (const each of QUERIES) expect(await errorOf(node, "u", each)).toContain("ks.v cannot hold a row of")
+  await node.prepareWith("GRANT SELECT ON ks.t TO u")
+  for (const each of QUERIES) expect(await errorOf(node, "u", each)).toContain("cannot hold the row with id = 1")
+  await node.prepareWith("ALTER TABLE ks.t ALTER id MASKED WITH DEFAULT")
+  for (const each of QUERIES) expect(await errorOf(node, "u", each)).toContain("ks.v cannot hold a row of")
+})

@@ -205,3 +205,31 @@ test("a query that its table can answer does not go to a view that omits rows", 
   const query = "SELECT p FROM k.u WHERE g = 1 AND s > 'b' ALLOW FILTERING"
   expect(await session.rows(query, { consistency: CONSISTENCY.one })).toEqual([{ p: 7 }])
 })
+
+test("a refreshed view lacks its row until the next refresh", async () => {
+  const session = await withLongValue()
+  const { cluster } = session
+  await session.run("CREATE MATERIALIZED VIEW k.v REFRESH ON DEMAND AS SELECT p, s FROM k.u PRIMARY KEY (s, p)")
+  await session.run("WAIT FOR VIEW k.v")
+  await session.run("UPDATE k.u SET s = 'b' WHERE p = 7")
+  for (const node of [1, 2, 3]) cluster.kill(node)
+  await cluster.wait(Promise.all([1, 2, 3].map((node) => cluster.startNode(node))))
+  await cluster.sleep(5000)
+  await expect(session.run("SELECT p FROM k.v")).rejects.toThrow("cannot hold the row with p = 7")
+  await session.run("REFRESH MATERIALIZED VIEW k.v")
+  expect(await session.rows("SELECT p FROM k.v")).toContainEqual({ p: 7 })
+})
+
+test.for(["", "WHERE a = 1"])("a subscriber learns of an omitted row: %s", async (where) => {
+  const session = await withView(
+    "SELECT p, a, repeat('x', b) AS s FROM k.t WHERE a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (a, s, p)",
+  )
+  const text = `SUBSCRIBE TO (SELECT p FROM k.v ${where}) WITH heartbeat = 60s`
+  const { pagingState } = await session.run(text, { pageSize: 100 })
+  const next = session.send(text, { pageSize: 100, pagingState }).catch((error: Error) => error.message)
+  for (const a of [2, 1]) {
+    await session.run(`INSERT INTO k.t (p, a, b) VALUES (${10 + a}, ${a}, 70000)`)
+    await session.cluster.sleep(3000)
+  }
+  expect(await session.cluster.wait(next)).toContain("cannot hold")
+})

@@ -60,3 +60,30 @@ test("a deferred view, and a view on it, fail at once", async () => {
   await session.run("REFRESH MATERIALIZED VIEW k.d")
   expect(await session.rows(READS[0]!)).toEqual([{ n: 60 }])
 })
+
+test("a refreshed view keeps answering while a dropped column has it rebuilt", async () => {
+  const session = await ViewSession.start(60, { warned: () => undefined })
+  await session.run("CREATE MATERIALIZED VIEW k.v REFRESH ON DEMAND AS SELECT p FROM k.t PRIMARY KEY (p)")
+  await session.run("WAIT FOR VIEW k.v")
+  session.starve(3)
+  await session.run("ALTER TABLE k.t DROP b")
+  expect(session.cluster.table("k", "v").view?.needsRebuild).toBe(true)
+  expect(await session.rows("SELECT p FROM k.v")).toHaveLength(60)
+})
+
+test("a refreshed join that TRUNCATE has emptied, and a view on it, fail until its rebuild", async () => {
+  const session = await ViewSession.start(60, { warned: () => undefined })
+  await session.run("CREATE TABLE k.u (a int PRIMARY KEY, c int)")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.s REFRESH ON DEMAND AS SELECT t.b, count(*) AS n FROM k.t LEFT JOIN k.u ON t.a = u.a GROUP BY t.b",
+  )
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n FROM k.s")
+  await session.run("WAIT FOR VIEWS k.s, k.v")
+  const resume = session.starve(3)
+  await session.run("TRUNCATE k.u")
+  for (const name of ["s", "v"])
+    await expect(session.run(`SELECT n FROM k.${name}`)).rejects.toThrow("until it is built")
+  resume()
+  await session.run("WAIT FOR VIEWS k.s, k.v USING TIMEOUT 5m")
+  expect(await session.rows(READS[0]!)).toEqual([{ n: 60 }])
+})

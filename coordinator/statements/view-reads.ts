@@ -6,7 +6,7 @@ import { secondsText } from "../../cql/views/stored/refresh-option.ts"
 import { OMISSION_CAUSES } from "../../cql/explain/view-failure.ts"
 import { isExtendedView } from "../../cql/select/sql-reads.ts"
 import type { TableId, TableSchema } from "../../data/schema/schema.ts"
-import { isImmediate, isRefreshed, isSynchronous, maintenanceOf } from "../../data/views/view-maintenance.ts"
+import { isImmediate, isSynchronous, maintenanceOf } from "../../data/views/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { CommandCheck, OmittedRows } from "../views/omissions/omitted-rows.ts"
@@ -16,6 +16,7 @@ import {
   buildState,
   deferredIn,
   isCatchingUp,
+  isEmptied,
   refreshedAt,
   refreshesBehind,
 } from "../views/state/view-state.ts"
@@ -204,12 +205,13 @@ function stateOf(snapshot: Snapshot, view: TableSchema): Caveat["state"] {
   const { schema } = snapshot
   const chain = chainOf(schema, view)
   if (deferredIn(snapshot, view) !== null) return "deferred"
-  if (view.descriptor.isFilling === true || (isRefreshed(view) && view.view?.needsRebuild === true)) return "building"
+  if (view.descriptor.isFilling === true || chain.some((each) => isEmptied(snapshot, each))) return "building"
   // Without entries, a read computes from the table whatever the replicas have not counted yet.
   if (buildState(snapshot, view) === "building" && chain.some(storesRows))
     return isExtendedView(view, schema) ? "building" : "partial"
-  if (!isCatchingUp(snapshot, view)) return "built"
-  return isImmediate(view) && !isSynchronous(view) ? "lags" : "building"
+  const behind = chain.filter((each) => isCatchingUp(snapshot, each))
+  if (behind.length === 0) return "built"
+  return behind.every(isImmediate) && !isSynchronous(view) ? "lags" : "building"
 }
 
 function warningOf(view: TableSchema, { state, refreshes }: Caveat, nowSeconds: number): string | null {

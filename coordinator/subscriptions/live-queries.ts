@@ -84,6 +84,11 @@ export class LiveQueries {
     for (const query of this.#queries.values()) for (const page of query.pages) query.hurry(page)
   }
 
+  /** Runs every query again, as after a write. */
+  rerun(): void {
+    for (const query of this.#queries.values()) query.rerun()
+  }
+
   stop(): void {
     this.#isStopped = true
     if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)

@@ -110,6 +110,10 @@ export class LiveQuery {
     return dueMs
   }
 
+  rerun(): void {
+    if (this.#watch.invalidate()) this.#watch.announce()
+  }
+
   /** Stops waiting for a change. The page ends now if it is confirmed, and otherwise after its run. */
   hurry(page: PendingPage): void {
     page.deadlineMs = -Infinity

@@ -108,7 +108,7 @@ export function wireViewWork(
     viewStalls: new ViewStalls(jobDeps),
     viewJobs,
     lateWrites,
-    bucketCloser: new BucketCloser({ ...shared, waits: viewJobs.waits }),
+    bucketCloser: new BucketCloser({ ...shared, waits: viewJobs.waits, omittedRows }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
 }

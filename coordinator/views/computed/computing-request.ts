@@ -13,7 +13,7 @@ import type { TotalsCalls } from "../totals/totals-calls.ts"
 import type { ScanSource } from "./base-scan.ts"
 import type { Workspace, Workspaces } from "./workspaces.ts"
 import { type Parameters, withParameters } from "../../../cql/terms/parameters.ts"
-import { failureAmong } from "../omissions/missing-rows.ts"
+import { failureAmong } from "../entries/missing-rows.ts"
 import type { MemoryTable } from "./memory-table.ts"
 
 export interface ComputingOptions {

@@ -13,7 +13,7 @@ import { MIN_TOKEN, compareTokens, equalTokens, rangeContains, tokenOf } from ".
 import type { Token } from "../../../data/ring/topology.ts"
 import { compareBytes } from "../../../data/types/operations.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import type { MissingRow } from "../omissions/missing-rows.ts"
+import type { MissingRow } from "../entries/missing-rows.ts"
 
 const KEY_SIZE_AT = 8
 const KEY_AT = 12

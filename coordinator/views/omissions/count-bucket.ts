@@ -8,8 +8,8 @@ import { bucketRange } from "../../cluster/ring-buckets.ts"
 import { isOmitted } from "../entries/omission.ts"
 import { KeyedRowSink, walkRows } from "../entries/row-walk.ts"
 import { baseTableOf } from "../state/view-state.ts"
-import { missingRowOf } from "./missing-keys.ts"
-import { type MissingRow, withRow } from "./missing-rows.ts"
+import { missingRowOf } from "../entries/missing-keys.ts"
+import { type MissingRow, withRow } from "../entries/missing-rows.ts"
 
 /** Rows by their replicas, whose ids are sorted and joined by commas. All of those replicas count the same rows. */
 export type ReplicaCounts = Record<string, number>

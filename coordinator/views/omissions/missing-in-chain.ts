@@ -8,8 +8,8 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { resultValues } from "../stages/result-keys.ts"
 import { inputDepths, sourceOf } from "../stages/stage-inputs.ts"
 import { reachOf } from "../stages/window-reach.ts"
-import { type KnownValues, type Place, keyColumnsOf, placeIn } from "./missing-keys.ts"
-import { type KeyPart, type MissingRow, keyPartOf, summarized } from "./missing-rows.ts"
+import { type KnownValues, type Place, keyColumnsOf, placeIn } from "../entries/missing-keys.ts"
+import { type KeyPart, type MissingRow, keyPartOf, summarized } from "../entries/missing-rows.ts"
 
 /**
  * Returns the rows that each table of a chain lacks or has wrong. `omittedBy` returns those that a stored view omits

@@ -13,9 +13,9 @@ import { BUCKET_COUNT } from "../../cluster/ring-buckets.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
 import type { OmissionMarks } from "../entries/omission-marks.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
-import { refreshedAt } from "../state/view-state.ts"
+import { isImmediate } from "../../../data/views/view-maintenance.ts"
 import { type BucketCount, type CountDeps, type ReplicaCounts, countBucket } from "./count-bucket.ts"
-import { type MissingRow, failureAmong, summarized } from "./missing-rows.ts"
+import { type MissingRow, failureAmong, summarized } from "../entries/missing-rows.ts"
 import { type OmissionReportDeps, OmissionReports } from "./omission-reports.ts"
 import { maxOf } from "../../../data/support/arrays.ts"
 
@@ -90,6 +90,11 @@ export class OmittedRows {
     this.#task.stop()
   }
 
+  /** Sets the function that is called when a view begins to omit rows. */
+  watch(onFirstRow: () => void): void {
+    this.#reports.onFirstRow = onFirstRow
+  }
+
   /** Returns the cluster's count for the view, with its parts and stages. */
   of(view: TableSchema): number {
     return this.#reports.totalOf(view)
@@ -108,7 +113,8 @@ export class OmittedRows {
   /** Resolves once the live nodes have been sent counts that cover this node's present marks, or those of one view. */
   async settled(view?: TableId): Promise<void> {
     const { marked } = view === undefined ? this.progress : this.progressOf([view])
-    while (this.#counted < marked && !this.#task.isStopped) await this.#deps.clock.sleep(POLL_MS)
+    const isDropped = (): boolean => view !== undefined && this.#deps.metadata.current().schema.tableById(view) === null
+    while (this.#counted < marked && !this.#task.isStopped && !isDropped()) await this.#deps.clock.sleep(POLL_MS)
   }
 
   async #run(): Promise<void> {
@@ -125,6 +131,12 @@ export class OmittedRows {
     const views: Record<TableId, ReplicaCounts> = {}
     const missing: Record<TableId, readonly MissingRow[]> = {}
     for (const [view, counts] of this.#counts) {
+      const last = this.#reports.ownOf(view)
+      if (last !== null && isBetweenRefreshes(this.#deps.metadata.current(), view)) {
+        views[view] = last.rows
+        missing[view] = last.missing
+        continue
+      }
       const rows = await this.#countView(view, counts)
       if (this.#task.isStopped) return
       if (counts.size === 0) {
@@ -176,10 +188,17 @@ export function allUncounted(views: readonly TableSchema[]): Record<TableId, rea
   return Object.fromEntries(views.map(({ id }) => [id, buckets]))
 }
 
+/** The view then keeps lacking its rows, whatever has become of them in its table. */
+function isBetweenRefreshes({ schema, viewJobs }: Snapshot, id: TableId): boolean {
+  const view = schema.tableById(id)
+  if (view === null || isImmediate(view) || viewJobs.refreshed[id] === undefined) return false
+  return !viewJobs.jobs.some((job) => job.view === id && job.state === "running" && !job.isDryRun)
+}
+
 /** Describes what can change a view's counts, or the nodes that need them, without a write. */
 function circumstancesOf(snapshot: Snapshot, id: TableId): string {
   const view = snapshot.schema.tableById(id)
   if (view === null || view.view === null) return "dropped"
   const { ringEpoch, nodes } = snapshot
-  return [ringEpoch, nodes.size, tableEpoch(snapshot, view.view.baseTable), refreshedAt(snapshot, view)].join()
+  return [ringEpoch, nodes.size, tableEpoch(snapshot, view.view.baseTable), isBetweenRefreshes(snapshot, id)].join()
 }

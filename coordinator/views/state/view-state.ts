@@ -1,14 +1,14 @@
 // Queries on the cluster metadata about views: whether a view is built, and as of when it is up to date.
 import type { Epoch, TableId, TableSchema } from "../../../data/schema/schema.ts"
 import { collectFromTables } from "../../../data/schema/schema-changes.ts"
-import { isImmediate, maintenanceOf } from "../../../data/views/view-maintenance.ts"
+import { isImmediate, isRefreshed, maintenanceOf } from "../../../data/views/view-maintenance.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { hiddenPartIds } from "../../../data/views/view-parts.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { definitionEpoch } from "../../cluster/table-epochs.ts"
 import { refreshedSources } from "../../../data/views/refreshed-sources.ts"
-import { lookupIn } from "../../../data/views/stages.ts"
+import { lookupIn, rootsOf } from "../../../data/views/stages.ts"
 
 const viewsOf = collectFromTables(({ views }) => views)
 const definedViewsOf = collectFromTables(({ definedViews }) => definedViews)
@@ -111,4 +111,13 @@ export function isUnchanged(snapshot: Snapshot, views: readonly TableSchema[], e
 export function isCatchingUp({ viewJobs }: Snapshot, table: TableSchema): boolean {
   const isOwn = (id: TableId): boolean => id === table.id || hiddenPartIds(table.view).includes(id)
   return viewJobs.jobs.some(({ view, state, isCatchUp }) => state === "running" && isCatchUp === true && isOwn(view))
+}
+
+/** Whether a TRUNCATE has taken the rows of a refreshed view with stages, until its rebuild (cluster/emptied-views.ts). */
+export function isEmptied({ schema }: Snapshot, view: TableSchema): boolean {
+  if (view.view?.needsRebuild !== true || view.view.isStaged !== true) return false
+  const truncations = rootsOf(view, schema).map(({ descriptor }) => descriptor.truncationEpoch)
+  return chainOf(schema, view).some(
+    (each) => isRefreshed(each) && truncations.includes(each.descriptor.truncationEpoch),
+  )
 }

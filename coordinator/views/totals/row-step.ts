@@ -21,7 +21,7 @@ import {
 import { type CellValue, columnValue, keyValue } from "../../../data/entries/view-values.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { holdsFailure, isOmitted } from "../entries/omission.ts"
-import { missingRowOf } from "../omissions/missing-keys.ts"
+import { missingRowOf } from "../entries/missing-keys.ts"
 import { OmittedRowFailure } from "../../../cql/functions/view-failure.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { GroupKeys } from "./group-keys.ts"

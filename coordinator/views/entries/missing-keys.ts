@@ -14,7 +14,7 @@ import { asBuffer } from "../../../data/support/bytes.ts"
 import { excessCount } from "../../../data/support/excess-count.ts"
 import { isMultiCell } from "../../../data/types/cql-type.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { holdsFailure } from "../entries/omission.ts"
+import { holdsFailure } from "./omission.ts"
 import { type KeyPart, type MissingRow, keyPartOf } from "./missing-rows.ts"
 
 /** The values of a base row, by column. An absent column is unknown. */
