@@ -18,7 +18,6 @@ export type Outcome =
       /** The lines that WITH INTERNALS adds, other than the UUID. */
       readonly internals: readonly string[]
       readonly warnings: readonly string[]
-      readonly needsUpgradeFor: string | undefined
     }
 
 /** Above the ids of all named views, so that the number of their parts does not shift a definition's ids. */
@@ -48,7 +47,7 @@ export function sandboxFor({ text, hasExtensions }: Definition): SchemaSandbox {
 export function outcomeOf(sandbox: SchemaSandbox, text: string): Outcome {
   const before = new Map(tablesOf(sandbox.descriptor).map((table) => [table.id, table]))
   try {
-    const { event, warnings, needs } = sandbox.run(text)
+    const { event, warnings } = sandbox.run(text)
     const descriptors = tablesOf(sandbox.descriptor)
       .filter((table) => table !== before.get(table.id) && canonicalJson(table) !== canonicalJson(before.get(table.id)))
       .toSorted((a, b) => a.id - b.id)
@@ -57,7 +56,7 @@ export function outcomeOf(sandbox: SchemaSandbox, text: string): Outcome {
     const describe = plain.filter((line) => !DEFAULTS.lines.has(optionOf(line))).join("\n")
     const shown = new Set(plain.map(optionOf))
     const internals = full.filter((line) => !shown.has(optionOf(line)) && !optionOf(line).startsWith("ID = "))
-    return { descriptors, describe, internals, warnings, needsUpgradeFor: needs?.what }
+    return { descriptors, describe, internals, warnings }
   } catch (error) {
     if (!(error instanceof RequestError)) return { error: `BUG: ${String(error)}` }
     return { error: `0x${error.code.toString(16)}: ${error.message}` }

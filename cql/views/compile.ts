@@ -35,6 +35,7 @@ import type { Layout } from "./place/layout.ts"
 import { type Placed, type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
 import { branchesOf, hasNullableKey } from "./place/union-branches.ts"
+import { rowKeyOf } from "./stored/source.ts"
 import { Filter } from "./plan/filter.ts"
 import { Join } from "./plan/join.ts"
 import type { Operator } from "./plan/operator.ts"
@@ -310,13 +311,12 @@ class Compilation implements Sources, Stages {
       if (!hasNullableKey(branches, key)) return asUnion()
       // Only a SELECT can wrap its key.
       const rows = unstoredUnion(branches, this.#innerTarget())
-      const outputs = plan.names.map((name) => ({ name, node: columnNode(name) }))
-      const select = new Project(new Filter(rows, []), outputs)
-      const compiled = orRefusal(() => this.#emit(select, key, isStage))
-      if (!(compiled instanceof RequestError)) return compiled
-      // The union's own error speaks of the text that the user wrote.
-      asUnion()
-      throw compiled
+      const missing = rowKeyOf(rows.table).filter((name) => !isInKey(key, name))
+      // The union's own rules then tell whether the key is unique, and their errors speak of the text that the user wrote.
+      if (missing.length > 0) asUnion()
+      this.#hasProvenKey ||= missing.length > 0
+      const outputs = [...new Set([...plan.names, ...missing])].map((name) => ({ name, node: columnNode(name) }))
+      return this.#emit(new Project(new Filter(rows, []), outputs), withClustering(key, missing), isStage)
     }
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project ? withNullRows(plan, key) : { plan, key }
@@ -362,5 +362,19 @@ class Compilation implements Sources, Stages {
   #target(statement: CreateViewStatement): Target {
     const { schema, keyspace, nextId: id } = this.#draft
     return { ...this.#request, statement, schema, keyspace, id }
+  }
+}
+
+function isInKey({ primaryKey }: Key, name: string): boolean {
+  return primaryKey.partitionKey.includes(name) || primaryKey.clustering.includes(name)
+}
+
+function withClustering(key: Key, added: readonly string[]): Key {
+  const { primaryKey, clusteringOrder } = key
+  const order = clusteringOrder.length === 0 ? [] : added.map((column) => ({ column, descending: false }))
+  return {
+    ...key,
+    primaryKey: { ...primaryKey, clustering: [...primaryKey.clustering, ...added] },
+    clusteringOrder: [...clusteringOrder, ...order],
   }
 }
