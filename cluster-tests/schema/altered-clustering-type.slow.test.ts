@@ -89,3 +89,18 @@ test("old and new values of a clustering column are one key", async () => {
   }
   await compare()
 })
+
+test("an old value differs from one whose added field is an empty text", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TYPE k.place (city text)")
+  await session.run("CREATE TABLE k.u (id int, at frozen<place>, d int, PRIMARY KEY (id, at, d))")
+  await session.run("INSERT INTO k.u (id, at, d) VALUES (1, {city: 'Oslo'}, 2)")
+  await operate(session.cluster, 1, "flush")
+  await expect(session.run("ALTER TYPE k.place ADD stay duration")).rejects.toThrow("duration type is not supported")
+  await session.run("ALTER TYPE k.place ADD note text")
+  await session.run("INSERT INTO k.u (id, at, d) VALUES (1, {city: 'Oslo', note: ''}, 1)")
+  const read = (order: string) => session.rows(`SELECT d FROM k.u WHERE id = 1 ORDER BY at ${order}`)
+  expect(await read("ASC")).toEqual([{ d: 2 }, { d: 1 }])
+  await session.run("DELETE FROM k.u WHERE id = 1 AND at = {city: 'Oslo'} AND d = 2")
+  for (const order of ["ASC", "DESC"]) expect(await read(order)).toEqual([{ d: 1 }])
+})

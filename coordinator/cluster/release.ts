@@ -30,11 +30,15 @@ export function whyTooOld(release: number, isUpgraded: boolean): string | null {
     : null
 }
 
-/** Returns why the cluster cannot store a view of `schema` yet, or null if it can store all of them. */
-export function whyViewMustWait(metadata: ClusterMetadata, { keyspaces }: SchemaDescriptor): string | null {
+/** Returns why the cluster cannot store a view or type of `schema` yet, or null if it can store all of them. */
+export function whySchemaMustWait(metadata: ClusterMetadata, { keyspaces }: SchemaDescriptor): string | null {
   if (metadata.current().isUpgraded) return null
   const view = keyspaces.flatMap(({ tables }) => tables).find(({ featureLevel }) => featureLevel === RELEASE)
-  if (view === undefined) return null
+  const type = keyspaces.flatMap(({ types }) => types).find(({ fields }) => fields.some((each) => each.isAddedInKey))
+  const what = view
+    ? `The materialized view ${view.keyspace}.${shownName(view)}`
+    : type && `A new field of the type ${type.name}, which is in a key,`
+  if (what === undefined) return null
   const obstacle = metadata.upgradeObstacle() ?? "the upgrade is about to be recorded, so try again"
-  return `The materialized view ${view.keyspace}.${shownName(view)} requires every node to be upgraded: ${obstacle}`
+  return `${what} requires every node to be upgraded: ${obstacle}`
 }

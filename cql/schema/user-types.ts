@@ -26,7 +26,9 @@ import {
   withKeyspace,
   withType,
 } from "../catalog/edit.ts"
-import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "../values/types.ts"
+import { unwrappedName } from "../../data/schema/logical-columns.ts"
+import { isInKey } from "../views/plan/cassandra-views.ts"
+import { referencesDuration, referencesUserType, replaceUserType, resolveType, typeNodeText } from "../values/types.ts"
 import { checkTypeChange } from "../views/stored/dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
@@ -136,7 +138,15 @@ function fieldsWith(
       `Cannot add new field ${field.name} of type ${typeNodeText(qualified(field.type, keyspace.name))} to user type ${keyspace.name}.${type.name} as the type is being used in partition key by the following tables: ${inKeys.join(", ")}`,
     )
   }
-  return [...type.fields, added]
+  const inKey = keyspace.tables
+    .flatMap(({ columns }) => columns)
+    .find((column) => isInKey(column) && referencesUserType(column.type, keyspace.name, type.name))
+  if (inKey === undefined) return [...type.fields, added]
+  if (referencesDuration(added.type))
+    throw new InvalidRequestError(
+      `duration type is not supported for PRIMARY KEY column '${unwrappedName(inKey.name)}'`,
+    )
+  return [...type.fields, { ...added, isAddedInKey: true }]
 }
 
 /** Qualifies each user type in a parsed type with its keyspace, for error messages. */

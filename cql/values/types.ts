@@ -123,7 +123,7 @@ function resolveUserType(node: Extract<TypeNode, { kind: "user" }>, scope: TypeS
 
 /** Returns the column type for a UDT definition. */
 export function userType(keyspace: string, type: TypeDescriptor, frozen: boolean): CqlType {
-  const fields = frozen ? type.fields.map((field) => ({ name: field.name, type: freeze(field.type) })) : type.fields
+  const fields = frozen ? type.fields.map((field) => ({ ...field, type: freeze(field.type) })) : type.fields
   return { kind: "udt", keyspace, name: type.name, fields, frozen }
 }
 
@@ -143,7 +143,7 @@ export function freeze(type: CqlType): CqlType {
     case "udt":
       return {
         ...type,
-        fields: type.fields.map((field) => ({ name: field.name, type: freeze(field.type) })),
+        fields: type.fields.map((field) => ({ ...field, type: freeze(field.type) })),
         frozen: true,
       }
   }
@@ -221,7 +221,7 @@ function withInnerTypes(type: CqlType, change: (inner: CqlType) => CqlType): Cql
     case "tuple":
       return { ...type, elements: type.elements.map(change) }
     case "udt":
-      return { ...type, fields: type.fields.map((field) => ({ name: field.name, type: change(field.type) })) }
+      return { ...type, fields: type.fields.map((field) => ({ ...field, type: change(field.type) })) }
   }
 }
 

@@ -8,7 +8,7 @@ import type { Annotation } from "./annotations.ts"
 import type { Cassandra6Options } from "./cassandra-6-options.ts"
 import type { ScyllaOptions } from "./scylla-options.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import type { CqlType } from "../types/cql-type.ts"
+import type { CqlType, UdtField } from "../types/cql-type.ts"
 import type { FillRecord } from "./fill-descriptors.ts"
 import type { SasiIndex } from "../indexes/sasi-index.ts"
 import type { Row } from "../rows/row.ts"
@@ -208,7 +208,7 @@ export interface DroppedColumn {
 
 export interface TypeDescriptor {
   readonly name: string
-  readonly fields: readonly { readonly name: string; readonly type: CqlType }[]
+  readonly fields: readonly UdtField[]
 }
 
 /** A user-defined function. Overloads have the same name and different argument types. */

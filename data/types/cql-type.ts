@@ -79,6 +79,11 @@ export interface CompositeOrder {
 export interface UdtField {
   readonly name: string
   readonly type: CqlType
+  /**
+   * Set if ALTER TYPE has added the field while the type was in a clustering key. A value that lacks it then differs from
+   * one in which it is empty, as it does from null. Cassandra's rule for other fields is not a consistent order.
+   */
+  readonly isAddedInKey?: true
 }
 
 /** True for types whose value is stored as several cells, one per element: collections and UDTs that are not frozen. */

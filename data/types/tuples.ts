@@ -68,27 +68,29 @@ function validateFields(
 }
 
 /**
- * Returns true if any field from `at` on is neither null nor empty. Cassandra treats an empty trailing field as null.
+ * Returns true if any field from the one with this index, at `at`, has a value. Cassandra treats an empty trailing field as
+ * null, and so do the fields for which `ignoresEmpty` holds.
  */
-function hasField(bytes: Uint8Array, at: number, to: number): boolean {
-  for (let next = at; next < to; next += 4) {
-    if (int32At(bytes, next) > 0) return true
+function hasField(bytes: Uint8Array, at: number, to: number, index: number, ignoresEmpty: readonly boolean[]): boolean {
+  for (let next = at, field = index; next < to; next += 4, field++) {
+    if (int32At(bytes, next) >= (ignoresEmpty[field] === true ? 1 : 0)) return true
   }
   return false
 }
 
 /**
- * Compares field by field, with null before any value. Trailing fields that only one side has count only if they are
- * neither null nor empty.
+ * Compares field by field, with null before any value. Trailing fields that only one side has count only if they have
+ * a value.
  */
-function tupleComparator(types: readonly ValueComparator[]): ValueComparator {
+function tupleComparator(types: readonly ValueComparator[], ignoresEmpty: readonly boolean[]): ValueComparator {
   return (a, aFrom, aTo, b, bFrom, bTo) => {
     const empty = compareEmpty(aFrom, aTo, bFrom, bTo)
     if (empty !== null) return empty
     let aAt = aFrom
     let bAt = bFrom
-    for (const compare of types) {
-      if (aAt >= aTo || bAt >= bTo) break
+    let index = 0
+    for (; index < types.length && aAt < aTo && bAt < bTo; index++) {
+      const compare = types[index] as ValueComparator
       const aSize = int32At(a, aAt)
       const bSize = int32At(b, bAt)
       aAt += 4
@@ -103,8 +105,8 @@ function tupleComparator(types: readonly ValueComparator[]): ValueComparator {
       aAt += aSize
       bAt += bSize
     }
-    const aHasMore = hasField(a, aAt, aTo)
-    const bHasMore = hasField(b, bAt, bTo)
+    const aHasMore = hasField(a, aAt, aTo, index, ignoresEmpty)
+    const bHasMore = hasField(b, bAt, bTo, index, ignoresEmpty)
     // Both have more only if ALTER TYPE has added fields since a read began. A value must then still equal itself.
     return aHasMore && bHasMore ? compareBytes(a, aAt, aTo, b, bAt, bTo) : Number(aHasMore) - Number(bHasMore)
   }
@@ -128,12 +130,19 @@ export function tupleOperations(types: readonly TypeOperations[]): TypeOperation
       })
     },
     validate: (bytes, from, to) => validateFields(types, (index) => `${index}th component`, "tuple", bytes, from, to),
-    compare: tupleComparator(types.map((type) => type.compare)),
+    compare: tupleComparator(
+      types.map((type) => type.compare),
+      types.map(() => true),
+    ),
     vectorElementSize: null,
   }
 }
 
-export function udtOperations(names: readonly string[], types: readonly TypeOperations[]): TypeOperations {
+export function udtOperations(
+  names: readonly string[],
+  types: readonly TypeOperations[],
+  ignoresEmpty: readonly boolean[],
+): TypeOperations {
   return {
     encode(value) {
       assert(typeof value === "object" && !Array.isArray(value), "an object by field name")
@@ -151,7 +160,10 @@ export function udtOperations(names: readonly string[], types: readonly TypeOper
     },
     validate: (bytes, from, to) =>
       validateFields(types, (index) => `${index}th field ${names[index]}`, "UDT", bytes, from, to),
-    compare: tupleComparator(types.map((type) => type.compare)),
+    compare: tupleComparator(
+      types.map((type) => type.compare),
+      ignoresEmpty,
+    ),
     vectorElementSize: null,
   }
 }

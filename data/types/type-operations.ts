@@ -70,6 +70,7 @@ function buildOperations(type: CqlType): TypeOperations {
       return udtOperations(
         type.fields.map((field) => field.name),
         type.fields.map((field) => operationsOf(field.type)),
+        type.fields.map((field) => field.isAddedInKey !== true),
       )
     case "vector":
       return vectorOperations(operationsOf(type.element), type.dimension, typeName(type))
