@@ -1,5 +1,6 @@
 // REFRESH with a time range overwrites no row whose inputs may have expired, and lists what it leaves different.
-import { describe, expect, test } from "vitest"
+import { describe, expect, test, vi } from "vitest"
+import { FoundExpiries } from "../../coordinator/views/fills/found-expiries.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { stopNode } from "../../node/wiring/stop-node.ts"
 import { operate } from "../simulated/members.ts"
@@ -198,4 +199,22 @@ test("expiries are recorded once the cluster is upgraded, and earlier buckets ar
   await session.write("a", 7.5, 10)
   await refresh(session)
   expect(await session.totals()).toEqual(["a 0 1", "a 7 11", "a 8 107"])
+})
+
+test("early readings for many buckets share entries of the log, and an ALTER has none of them read again", async () => {
+  const session = await FillSession.open({ nodes: 1 })
+  const { cluster } = session
+  await session.fillHours()
+  const epoch = () => cluster.node(1).metadata.current().epoch
+  const before = epoch()
+  for (let step = 0; step < 200; step++) {
+    await session.write("a", 9000 - 37 * step, 1)
+    await cluster.sleep(10)
+  }
+  expect(epoch() - before).toBeLessThan(10)
+  await session.wait()
+  using examined = vi.spyOn(FoundExpiries.prototype, "note")
+  await session.run("ALTER TABLE k.readings ADD z int")
+  await session.wait()
+  expect(examined).not.toHaveBeenCalled()
 })

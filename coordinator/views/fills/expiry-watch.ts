@@ -135,7 +135,11 @@ export class ExpiryWatch implements SourceWatch {
     if (unread !== 0n) this.#unread |= unread
     if (this.#nextNumber < Infinity) return
     this.#nextNumber = ++this.#stage.marks.lastNumber
-    this.#task.runAfter(COLLECT_MS)
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    this.#task.runAt(Math.max(this.#nextProposalMs, this.#deps.clock.monotonicMs() + COLLECT_MS))
   }
 
   async #run(): Promise<void> {
@@ -153,22 +157,28 @@ export class ExpiryWatch implements SourceWatch {
       )
       this.#reads.pop()
       for (const each of rest) this.#reads.push([id, each])
+      // Rows that waited for the end of a long scan would overflow their queue, and cause another scan.
+      if (extent.target.kind === "range") this.#takeRows()
       await budget.spend(1 + rows, 0)
     }
     await this.#record()
     if (this.#task.isStopped) return
     this.#currentNumber = Infinity
     this.#stage.progressed()
-    if (this.#nextNumber < Infinity) this.#task.runAt(Math.max(this.#nextProposalMs, clock.monotonicMs() + COLLECT_MS))
+    if (this.#nextNumber < Infinity) this.#schedule()
   }
 
   #takeQueued(): void {
     const ranges = this.#unread === 0n ? [] : WHOLE_RING.flatMap((each) => partsWithin(each, this.#unread))
     for (const { id } of this.#sources) for (const range of ranges) this.#reads.push([id, extentOfRange(range)])
-    pushAll(this.#reads, this.#rows)
+    this.#takeRows()
     this.#currentNumber = Math.min(this.#currentNumber, this.#nextNumber)
     this.#nextNumber = Infinity
     this.#unread = 0n
+  }
+
+  #takeRows(): void {
+    pushAll(this.#reads, this.#rows)
     this.#rows = []
     this.#rowBytes = 0
   }

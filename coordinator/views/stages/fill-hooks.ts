@@ -63,6 +63,8 @@ interface OpenRows {
 
 /** Records the expiries in the view's sources (../fills/expiry-watch.ts). */
 export interface SourceWatch {
+  readonly saved: SavedWatch | undefined
+  tick(saved?: SavedWatch): void
   hasEnded(number: number): boolean
   halt(): void
   stop(): void

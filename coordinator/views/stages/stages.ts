@@ -11,7 +11,7 @@ import { rootsOf } from "../../../data/views/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
-import { isResult } from "../../cluster/view-chain.ts"
+import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { rangesOf } from "../state/range-job.ts"
 import type { JobProgress } from "../state/job-throttle.ts"
@@ -75,6 +75,8 @@ interface RunningStage {
   readonly signature: string
   /** The part of that which describes the tables. */
   readonly tables: string
+  /** The ids of all tables behind the result, or null while its filling is paused. */
+  readonly watched: string | null
   readonly instance: string
 }
 
@@ -266,7 +268,11 @@ export class Stages {
       definitionDigest((schema.tableById(id) as TableSchema).descriptor),
       snapshot.truncationEpoch(id),
     ])
-    if (!isResult(result) && isFillingView(source) && this.#deps.fills.isPaused(schema, source)) tables.push(["paused"])
+    const isPaused = !isResult(result) && isFillingView(source) && this.#deps.fills.isPaused(schema, source)
+    if (isPaused) tables.push(["paused"])
+    const watched = isPaused
+      ? null
+      : [...chainOf(schema, source), ...rootsOf(source, schema)].map(({ id }) => id).join()
     const signature = md5(canonicalJson([ranges, ahead, tables, sizes.stageMarkBytes])).toString("hex")
     const before = this.#running.get(result.id)
     if (before?.signature === signature) return
@@ -276,8 +282,12 @@ export class Stages {
       stage,
       signature,
       tables: tables.join(),
+      watched,
       instance: `${incarnation} ${++this.#started}`,
     })
+    // The watch of a filled table's sources has missed no write, so it need not read them again.
+    if (watched !== null && before?.watched === watched)
+      stage.pages.fill?.watch.tick(before.stage.pages.fill?.watch.saved)
     if (saved?.signature === signature) stage.tick(saved)
     else if (before?.tables === tables.join() && before.stage.phase === "running")
       stage.tick(before.stage.workWithin(ranges))
