@@ -6,17 +6,17 @@ import { type Row, expectRows } from "../sql-views/harness/rows.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { Sqlite, readBase } from "../sql-views/harness/sqlite.ts"
 import { createTable } from "../sql-views/harness/tables.ts"
-import { INPUTS, OPERATORS, type Query, TABLES, grouped, query } from "./operator-pairs.ts"
+import { INPUTS, OPERATORS, type Query, TABLES, query } from "./operator-pairs.ts"
 import { CREATE_KEYSPACE } from "./sample-schema.ts"
 import { everyNth } from "../tiers/sample.ts"
 
 /** Each selects from `source`, which is the table a or its join with c on the column `joined`. */
 const NAME_RULES: Readonly<Record<string, Query & { readonly joined?: string }>> = {
-  "a constant beside groups": grouped("SELECT k, 1 AS one, count(*) AS n FROM source GROUP BY k"),
-  "an expression of the group": grouped("SELECT k, k + 1 AS next, count(*) AS n FROM source GROUP BY k"),
-  "a group selected twice": grouped("SELECT k, k AS again, count(*) AS n FROM source GROUP BY k"),
-  "a group in parentheses": grouped("SELECT k, count(*) AS n FROM source GROUP BY (k)"),
-  "a repeated group": grouped("SELECT k, count(*) AS n FROM source GROUP BY k, k"),
+  "a constant beside groups": query("SELECT k, 1 AS one, count(*) AS n FROM source GROUP BY k"),
+  "an expression of the group": query("SELECT k, k + 1 AS next, count(*) AS n FROM source GROUP BY k"),
+  "a group selected twice": query("SELECT k, k AS again, count(*) AS n FROM source GROUP BY k"),
+  "a group in parentheses": query("SELECT k, count(*) AS n FROM source GROUP BY (k)"),
+  "a repeated group": query("SELECT k, count(*) AS n FROM source GROUP BY k, k"),
   "a column that the group determines": {
     ...query("SELECT id, v, count(*) AS n FROM source GROUP BY id"),
     joined: "id",
@@ -28,17 +28,11 @@ const NAME_RULES: Readonly<Record<string, Query & { readonly joined?: string }>>
   ),
   "an alias of an aggregate in the select list": query(
     "SELECT k, count(*) AS n, n + 1 AS more FROM source GROUP BY k",
-    "SELECT k, count(*) AS n, count(*) + 1 AS more FROM source WHERE k IS NOT NULL GROUP BY k",
+    "SELECT k, count(*) AS n, count(*) + 1 AS more FROM source GROUP BY k",
   ),
-  "a group named like a column that is aggregated": query(
-    "SELECT k % 2 AS k, sum(k) AS s FROM source GROUP BY k",
-    "SELECT k % 2 AS k, sum(k) AS s FROM source WHERE k IS NOT NULL GROUP BY 1",
-  ),
-  "a group named like the table's key": query(
-    "SELECT k AS id, count(*) AS n FROM source GROUP BY k",
-    "SELECT k AS id, count(*) AS n FROM source WHERE k IS NOT NULL GROUP BY k",
-  ),
-  "a qualified group that an alias hides": grouped("SELECT a.k % 2 AS k, count(*) AS n FROM source GROUP BY a.k"),
+  "a group named like a column that is aggregated": query("SELECT k % 2 AS k, sum(k) AS s FROM source GROUP BY k"),
+  "a group named like the table's key": query("SELECT k AS id, count(*) AS n FROM source GROUP BY k"),
+  "a qualified group that an alias hides": query("SELECT a.k % 2 AS k, count(*) AS n FROM source GROUP BY a.k"),
   "a qualified column in HAVING that an alias hides": query(
     "SELECT a.k AS g, count(*) AS k FROM source GROUP BY 1 HAVING a.k > 1",
   ),
@@ -48,7 +42,6 @@ const insert = (name: string, ...rows: string[]): string[] =>
   rows.map((row) => `INSERT INTO ${name} (${name === "c" ? "cid, w" : "id, k, v, tags"}) VALUES (${row})`)
 
 // The sets have elements of one digit and none starts with another, so SQLite orders their JSON as CQL orders them.
-// Every group keeps a value of v, because the sum of no values is 0 in CQL and null in SQLite.
 const STEPS: Readonly<Record<string, readonly string[]>> = {
   build: [
     ...insert("a", "1, 1, 2, {1, 2}", "2, 1, 2, {2, 3}", "3, 1, 5, {1, 4}", "4, 2, 0, {5}", "5, 2, 3, null"),
