@@ -89,10 +89,7 @@ test.each(["immediate", "on_demand"])(
       define("d", "SELECT b, count(*) AS n FROM k.v GROUP BY b", deferred),
       "CREATE UNIQUE INDEX ON k.v (p)",
     )
-    expect(await session.run("SELECT * FROM k.v WHERE p = 7")).toMatchObject({
-      rows: [],
-      warnings: [expect.stringContaining("deferred")],
-    })
+    await expect(session.run("SELECT * FROM k.v WHERE p = 7")).rejects.toThrow("k.v is deferred")
     await expect(session.run("REFRESH MATERIALIZED VIEW k.d")).rejects.toThrow("k.v is deferred")
     for (const name of ["v", "d"])
       expect(await session.one(`REFRESH MATERIALIZED VIEW k.${name}`)).toMatchObject({ state: "done" })

@@ -102,11 +102,11 @@ test("the cases reach every example", async () => {
   expect(all.filter((example) => !messages.includes(example))).toEqual([])
 })
 
-test("WITH NO DATA leaves the view empty until it is refreshed", async () => {
+test("WITH NO DATA leaves the view unreadable until it is refreshed", async () => {
   const run = await start()
   await run(statementOf("SELECT id FROM orders WITH NO DATA"))
   await run("UPDATE orders SET note = 'new' WHERE id = 1")
-  expect(await run("SELECT * FROM v")).toEqual([])
+  await expect(run("SELECT * FROM v")).rejects.toThrow("is deferred")
   await run("REFRESH MATERIALIZED VIEW v")
   await expectSameRows(run, "SELECT id FROM orders")
 })

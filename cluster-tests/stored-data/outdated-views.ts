@@ -48,7 +48,6 @@ export const OUTDATED_RESULTS: Readonly<Record<string, ExpectedRows>> = {
   "SELECT id FROM ks.sent_ids": { before: ["1", "2", "3"], after: ["1", "3"] },
   // A refreshed view keeps its rows until its next refresh.
   "SELECT shop, cast(n AS int) FROM ks.sent_per_shop": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
-  "SELECT cast(n AS int) FROM ks.later": { before: [], after: [] },
   "SELECT cast(n AS int) FROM ks.per_price": { before: ["1", "1", "1"], after: ["1", "2"] },
   "SELECT cast(n AS int), twice FROM ks.per_lot": { before: ["1 2", "1 4"], after: ["2 6"] },
   "SELECT id, tier FROM ks.matched": { before: ["2 9"], after: ["1 9", "2 9"] },
@@ -63,4 +62,4 @@ export const REFRESHED_RESULTS: typeof OUTDATED_RESULTS = {
 }
 
 /** The views that the upgrade does not rebuild. */
-export const UNAFFECTED_VIEWS = ["per_shop", "plain", "sent_per_shop"]
+export const UNAFFECTED_VIEWS = ["plain", "sent_per_shop"]

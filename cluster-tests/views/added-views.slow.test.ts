@@ -188,5 +188,5 @@ test.each([
   await session.run("INSERT INTO u (p, s) VALUES (1, 'x')")
   await session.run(`INSERT INTO u (p, s) VALUES (2, '${"y".repeat(70_000)}')`)
   await session.cluster.sleep(5000)
-  expect(await session.rows("SELECT y.p FROM u y", ONE)).toEqual([{ p: 1 }])
+  await expect(session.run("SELECT y.p FROM u y", ONE)).rejects.toThrow("k.v cannot hold the row with p = 2")
 })

@@ -151,12 +151,15 @@ test.for([
     "UPDATE k.t SET a = 1, b = 2147483647, c = 9223372036854775807 WHERE p IN (7, 8, 9)",
   )
   const answers = async (clause: string): Promise<string[][]> => {
-    const results = await session.cluster.wait(
-      Promise.all([1, 2, 3, 9].map((a) => session.send(`SELECT ${selected} FROM k.t WHERE a = ${a} ${clause}`))),
-    )
-    return results.map(({ rows }) => rows.map((row) => row.map((value) => value?.toString("hex")).join()).toSorted())
+    const answer = (a: number): Promise<string[]> =>
+      session.send(`SELECT ${selected} FROM k.t WHERE a = ${a} ${clause}`).then(
+        ({ rows }) => rows.map((row) => row.map((value) => value?.toString("hex")).join()).toSorted(),
+        ({ message }: Error) => [message],
+      )
+    return session.cluster.wait(Promise.all([1, 2, 3, 9].map(answer)))
   }
   const ofTable = await answers("ALLOW FILTERING")
+  expect(ofTable.map((rows) => rows.join().startsWith("Sum overflow"))).toEqual([query !== ROWS, false, false, false])
   await run(
     session,
     `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT ENABLE QUERY REWRITE AS ${query}`,

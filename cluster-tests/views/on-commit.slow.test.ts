@@ -53,7 +53,7 @@ test("a quorum read has the acknowledged writes: while the view is built, by an 
   for (const n of [9, 10]) await writeAndRead(session, n)
 })
 
-test("a read that cannot be current names the cause, and one below a quorum does not wait", async () => {
+test("a read that cannot be current names the cause, at any level", async () => {
   const session = await start()
   await writeAndRead(session, 1)
   session.cluster.kill(3)
@@ -62,7 +62,7 @@ test("a read that cannot be current names the cause, and one below a quorum does
   const failure = (): Promise<unknown> => session.run("SELECT * FROM k.v", QUORUM).catch((error) => error)
   const prefix = "Materialized view k.v has REFRESH ON COMMIT, but may lack acknowledged writes:"
   expect(await failure()).toEqual(new OverloadedError(`${prefix} 10.0.0.2 has dirty ranges`))
-  expect(await session.rows("SELECT n FROM k.v", { consistency: CONSISTENCY.one })).toEqual([{ n: 1 }])
+  await expect(session.run("SELECT n FROM k.v", { consistency: CONSISTENCY.one })).rejects.toThrow(prefix)
   session.cluster.kill(2)
   await session.cluster.sleep(15_000)
   expect(await failure()).toEqual(new OverloadedError(`${prefix} 10.0.0.2 is down, 10.0.0.3 is down`))

@@ -60,7 +60,7 @@ test("any node continues a preview, and runs its query once", async () => {
   expect([rows, pagingState, added.mock.calls.length]).toEqual([whole.rows, null, 3 * perRun])
   for (const size of [3, 40])
     await expect(cluster.wait(session.send(RANKED, { pagingState: Buffer.alloc(size, 7) }))).rejects.toMatchObject({
-      code: ERROR_CODE.protocol,
+      code: ERROR_CODE.invalid,
     })
 })
 

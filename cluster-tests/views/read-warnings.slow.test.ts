@@ -1,5 +1,5 @@
 // Under the semantics 'sql', a reader on any node learns of each lasting difference from the query.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SchemaDescriptor } from "../../data/schema/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -88,13 +88,18 @@ test("an overflow that a stage of release 0.4.0 cannot store, while its scans co
   await session.run("WAIT FOR VIEW k.v")
   await session.run(`INSERT INTO k.e (p, at) VALUES (0, ${2n ** 63n - 2n})`)
   for (let p = 1; p <= 20; p++) await session.run(`INSERT INTO k.e (p, at) VALUES (${p}, 0) USING TTL 100`)
-  await expectWarnings(session, 40_000, /cannot update a stage/)
-  expect(await session.rows("SELECT p FROM k.v")).toHaveLength(20)
+  const storedAfter = async (ms: number): Promise<unknown[]> => {
+    await cluster.sleep(ms)
+    for (const { node } of cluster.running)
+      await expect(session.run("SELECT p FROM k.v", ONE, node)).rejects.toThrow(/differs from its query.*a stage/)
+    using _unreported = vi.spyOn(cluster.node(1).parts.viewStalls, "of").mockReturnValue(null)
+    return await session.rows("SELECT p FROM k.v")
+  }
+  expect(await storedAfter(40_000)).toHaveLength(20)
   // After a crash, only a scan sets the timers of the expiries again.
   for (const node of [1, 2, 3]) cluster.kill(node)
   await cluster.wait(Promise.all([1, 2, 3].map((node) => cluster.startNode(node))))
-  await expectWarnings(session, 90_000, /cannot update a stage/)
-  expect(await session.rows("SELECT p FROM k.v")).toEqual([])
+  expect(await storedAfter(90_000)).toEqual([])
   await session.run("DELETE FROM k.e WHERE p = 0")
   await expectRecovery(session)
 })

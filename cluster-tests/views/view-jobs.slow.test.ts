@@ -157,7 +157,7 @@ test("a job waits for a node that is down, and finishes even if another node has
   expect(await session.one(`${REPAIR} DRY RUN`)).toMatchObject(NOTHING_FOUND)
 })
 
-test("a build warns its readers, resumes after a kill, and leaves a deferred view when it is cancelled", async () => {
+test("a build fails its readers, resumes after a kill, and leaves a deferred view when it is cancelled", async () => {
   const session = await ViewSession.start(200, { nodes: 1, configure: () => ({ tokensPerNode: 16 }) }, 1)
   const { cluster } = session
   await session.run(`${BY_A} WITH build = 'deferred'`)
@@ -169,7 +169,7 @@ test("a build warns its readers, resumes after a kill, and leaves a deferred vie
     await session.operate("cancel", { job: refresh })
   }
   await begin(1000)
-  expect((await session.run("SELECT * FROM k.v")).warnings).toEqual([expect.stringContaining("is being built")])
+  await expect(session.run("SELECT * FROM k.v")).rejects.toThrow(`built: job ${job} is running at`)
   await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow("it is being built")
   await session.operate("pause", { job })
   await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow(`built, and job ${job} is paused`)

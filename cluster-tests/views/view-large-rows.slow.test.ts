@@ -86,7 +86,8 @@ test("an append during a build does not show the row without its other columns",
   const session = await ViewSession.start(10, { sizes: ALL_LARGE })
   await session.run("ALTER TABLE k.t ADD s set<int>")
   const building = vi.spyOn(JobThrottle.prototype, "wait").mockReturnValue(new Promise(() => undefined))
-  await session.run(BY_A)
+  // Only a Cassandra-style view can be read during its build.
+  await session.run(BY_A.replace("NOT NULL", "NOT NULL AND p IS NOT NULL"))
   await session.run("UPDATE k.t SET s = s + {1} WHERE p = 7")
   await session.cluster.sleep(100)
   expect(building).toHaveBeenCalled()

@@ -94,6 +94,7 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that recre
   expect(await run(cluster, 1, "SELECT shop, cast(n AS int) FROM ks.tagged")).toEqual(["7 1"])
   await session.run("UPDATE ks.orders SET shipped = null WHERE id = 1")
   expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "2"])
+  await expect(session.run("SELECT * FROM ks.later")).rejects.toThrow("is deferred")
   for (const view of ["sent_per_shop", "later"]) await session.run(`REFRESH MATERIALIZED VIEW ks.${view}`)
   await session.run("WAIT FOR VIEW ks.later")
   expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "1"])

@@ -70,7 +70,7 @@ test("a frozen collection above the limits is refused, or left out and counted i
   const insert = (p: number, size: number): string => `INSERT INTO k.u (p, c) VALUES (${p}, [${numbers(size)}])`
   await session.run(insert(1, 1001))
   await session.run(VIEW)
-  expect(await count(session)).toBe(0)
+  await expect(count(session)).rejects.toThrow("cannot hold the row with p = 1")
   expect(session.metric(1, "expression_failures_total")).toEqual([1])
   for (const text of [
     insert(2, 1001),

@@ -59,7 +59,7 @@ export class BuildWaits {
 }
 
 /** Drivers replace the text of ReadTimeout with their own, which would hide the cause. */
-export function notBuiltError(view: TableSchema, cause = ""): OverloadedError {
+function notBuiltError(view: TableSchema, cause: string): OverloadedError {
   const what = view.descriptor.isFilling === true ? "a replacement" : "it"
   return new OverloadedError(
     `Materialized view ${shownFullName(view)} cannot be read until ${what} is built${cause && `: ${cause}`}. WAIT FOR VIEW waits for that`,

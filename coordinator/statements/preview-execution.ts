@@ -225,7 +225,8 @@ export class PreviewExecution {
     const { trace } = coordinator.tracing
     const { watch } = reply
     const read: ComputingOptions["readStored"] = async (command, sink) => {
-      for (const check of checks) check(command)
+      const [omission] = checks.flatMap((check) => check(command) ?? [])
+      if (omission !== undefined) throw omission
       const before = sink.rowsExamined ?? 0
       return readStored(this.#deps, { trace, watch }, command, levelOf(command, consistency), sink).finally(() =>
         watch?.examined((sink.rowsExamined ?? 0) - before),

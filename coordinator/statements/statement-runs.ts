@@ -106,6 +106,8 @@ export class ReadRun implements Completion {
   clauses: ReadClauses | null = null
   skipMetadata = false
   metadataChanged = false
+  /** It is raised only at the end, because the error of a failing expression in the row says more. */
+  #omission: RequestError | null = null
   #isStarting = false
   #isDone = false
   /**
@@ -174,7 +176,7 @@ export class ReadRun implements Completion {
       if (command.target.kind === "range") this.#isScan = true
       this.#keyspace = command.table.kind === "virtual" ? null : command.table.keyspace
       this.#checkSerial(command)
-      this.check?.(command)
+      this.#omission ??= this.check?.(command) ?? null
       this.#isStarting = true
       this.#isDone = false
       if (this.#hasWaited && this.reader === null && !isSerial(this.consistency))
@@ -189,7 +191,9 @@ export class ReadRun implements Completion {
       if (isInPartition ? clock.monotonicMs() - startedMs > MAX_PARTITION_MS : clock.isSliceOver(startedMs))
         return this.#postpone(command)
     }
-    this.#respond(select)
+    if (this.#omission === null) return this.#respond(select)
+    select.result()
+    throw this.#omission
   }
 
   /**
@@ -335,6 +339,7 @@ export class ReadRun implements Completion {
     this.reader?.close?.()
     this.reader = null
     this.check = null
+    this.#omission = null
     this.onSorted = null
     this.clauses = null
     this.reply = null

@@ -60,7 +60,8 @@ export function pageBody(
       const totals = belongsToTotalsView(plan.table) ? totalsReader(plan.table, nowSeconds, scope.deadlineMs) : null
       const check = omissionCheck(plan.table)
       const read = (command: ReadCommand): Promise<void> => {
-        check?.(command)
+        const omission = check?.(command) ?? null
+        if (omission !== null) throw omission
         if (totals !== null) return completed((done) => totals.read(command, CONSISTENCY.quorum, select, { done }))
         return source === null ? scope.read(command, select) : scope.readSource(source, command, select)
       }

@@ -27,7 +27,7 @@ import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName, shownName } from "../../data/schema/logical-schema.ts"
 import { storesRows } from "../../data/views/view-forms.ts"
 import { deferredError } from "../views/waits/wait-errors.ts"
-import { BuildWaits, notBuiltError } from "./build-waits.ts"
+import { BuildWaits } from "./build-waits.ts"
 import { CurrentReads } from "./current-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { whyNotAtomic } from "../../data/views/atomic-views.ts"
@@ -108,9 +108,9 @@ export class ViewReads {
     return check !== null && this.#isExtended(table) ? check : null
   }
 
-  /** Like `begin`, but throws where a read would wait for the build. */
+  /** Like `begin`, but also tells of a build that a read would wait for. Throws for a deferred view. */
   explain(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): void {
-    if (this.#stateOf(view) === "building") throw notBuiltError(this.#ownerOf(view))
+    if (this.#stateOf(view) === "building") warn(reply, view, "is being built, so a read waits for the build or fails")
     this.begin(view, nowSeconds, reply)
   }
 

@@ -2,6 +2,7 @@
 // bucket, so repeated or reordered writes cannot make it drift.
 //
 // INVARIANT: a bucket is on disk from before its first scan until a scan finds no omitted row. A restart scans them all.
+import type { RequestError } from "../../../cql/errors.ts"
 import { allDurable } from "../../../data/store/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema/schema.ts"
 import type { ReadCommand } from "../../../data/store/read-command.ts"
@@ -39,8 +40,8 @@ export interface CountProgress {
   readonly counted: number
 }
 
-/** Throws OmittedRowFailure if the command may need an omitted row. */
-export type CommandCheck = (command: ReadCommand) => void
+/** Returns an error if the command may need an omitted row, and null otherwise. */
+export type CommandCheck = (command: ReadCommand) => RequestError | null
 
 export class OmittedRows {
   readonly #deps: OmittedRowsDeps
@@ -104,10 +105,7 @@ export class OmittedRows {
   checkFor(view: TableSchema): CommandCheck | null {
     const missing = this.#reports.missingIn(view)
     if (missing === null) return null
-    return (command) => {
-      const failure = failureAmong(missing.get(command.table.id) ?? [], command, view)
-      if (failure !== null) throw failure
-    }
+    return (command) => failureAmong(missing.get(command.table.id) ?? [], command, view)
   }
 
   /** Resolves once the live nodes have been sent counts that cover this node's present marks, or those of one view. */
