@@ -100,7 +100,10 @@ forSeeds("adding a view changes no settled answer", { all: 40, sample: [1, 2] },
     for (const text of [
       `CREATE MATERIALIZED VIEW ${name} ${refresh} ${option} QUERY REWRITE AS ${view}`,
       `WAIT FOR VIEW ${name}`,
-      ...(option === "DISABLE" ? [`ALTER MATERIALIZED VIEW ${name} ENABLE QUERY REWRITE`] : []),
+      // A simple view is then rebuilt, because it must keep empty values as its table does.
+      ...(option === "DISABLE"
+        ? [`ALTER MATERIALIZED VIEW ${name} ENABLE QUERY REWRITE`, `WAIT FOR VIEW ${name}`]
+        : []),
     ]) {
       await session.run(text)
       history.push(text)
