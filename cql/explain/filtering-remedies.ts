@@ -1,4 +1,5 @@
 // Finds a way to run a query without ALLOW FILTERING: an existing view, else a new view, else storage-attached indexes.
+import { isAddedKey } from "../../data/schema/logical-columns.ts"
 import { isHidden } from "../../data/schema/logical-schema.ts"
 import { isMultiCell } from "../../data/types/cql-type.ts"
 import type { TableSchema, ViewDescriptor } from "../../data/schema/schema.ts"
@@ -27,7 +28,8 @@ export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
   const { table, where, restrictedScan } = filtered.definition
   if (isBuiltInKeyspace(table.keyspace))
     return [explainRow("advice", table, "System tables cannot have views or indexes: use ALLOW FILTERING")]
-  const isDerived = needsResult(table.descriptor)
+  // A view on this one would have to name the key columns that the compiler made up.
+  const isDerived = needsResult(table.descriptor) || table.columns.some(isAddedKey)
   // The rows for a scan already name the key that would serve it.
   if (restrictedScan !== null && (isDerived || where.predicate !== null)) return []
   if (where.predicate !== null)
