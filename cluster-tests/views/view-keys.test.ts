@@ -88,7 +88,7 @@ test("an existing row whose value is too long for a key stays out of a new view 
   expect(await view()).toEqual(["k/1/b 5", "k/2/b 7"])
 })
 
-test("a row whose key is too long only together with stored values leaves the view until it fits again", async () => {
+test("a row whose key is too long only together with stored values fails reads until it fits again", async () => {
   const { cluster, run, view } = await session(3, true)
   await run("CREATE MATERIALIZED VIEW app.by_a AS SELECT * FROM app.base PRIMARY KEY ((a, b), k, c)")
   await run(INSERT, [Buffer.from("k"), Buffer.from("1"), of(40_000), Buffer.from("b")])
@@ -96,7 +96,7 @@ test("a row whose key is too long only together with stored values leaves the vi
   expect(await view()).toEqual(["k/1/b 40000"])
   await run("UPDATE app.base SET b = ? WHERE k = 'k' AND c = '1'", [of(40_000)])
   await cluster.sleep(2000)
-  expect(await view()).toEqual([])
+  await expect(view()).rejects.toThrow("cannot hold the row with k = 'k' AND c = '1'")
   await run("UPDATE app.base SET b = 'short' WHERE k = 'k' AND c = '1'")
   await cluster.sleep(2000)
   expect(await view()).toEqual(["k/1/short 40000"])
