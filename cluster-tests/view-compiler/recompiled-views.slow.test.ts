@@ -15,8 +15,9 @@ const CHOSEN = process.env["ALL_VIEWS"] === "1" ? views : everyNth(FULL_RUN, 6)
 
 /** SQL's plan of these nested rankings and joins has other key columns. They keep their stored plan, and raise an alert. */
 const REFUSED = new Set([
-  642, 694, 844, 1092, 1253, 1416, 1562, 1760, 2222, 2353, 2758, 2822, 2995, 3129, 3239, 3293, 3504, 3689, 3806, 3858,
-  4066, 4779, 4811, 4849, 4892,
+  307, 642, 694, 844, 941, 963, 1070, 1092, 1208, 1253, 1416, 1562, 1760, 1909, 2222, 2353, 2682, 2758, 2822, 2995,
+  3129, 3167, 3239, 3293, 3504, 3591, 3689, 3806, 3858, 4066, 4125, 4245, 4341, 4397, 4468, 4761, 4779, 4811, 4827,
+  4849, 4892,
 ])
 /** A collection now passes through a stage, which freezes it. */
 const FROZEN = new Set([603, 1739, 2551])

@@ -153,7 +153,10 @@ function addSubstitutions(
 ): void {
   const changed = shape.newKeys
     .map((key) => key.baseColumn)
-    .filter((column) => keyValue(incoming, null, column) !== null)
+    .filter((column) => {
+      const value = keyValue(incoming, null, column)
+      return value !== null && keyValue(existing, null, column)?.equals(value) !== true
+    })
   for (let subset = 1; subset < 1 << changed.length; subset++) {
     keys.add(
       keyOf(base, shape, primaryKey, (column) => {

@@ -22,7 +22,7 @@ import type { Layout, Rows } from "../place/layout.ts"
 import type { Scan } from "../plan/scan.ts"
 import { scanOf } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
-import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
+import { MAX_NEW_KEY_COLUMNS, MAX_NEW_KEY_COLUMNS_OF_RESULT } from "../stored/key-inputs.ts"
 import { withMasksOf } from "../stored/masks.ts"
 import { ViewColumns } from "./columns.ts"
 import { type ViewSelection, viewSelection } from "./selection.ts"
@@ -69,7 +69,8 @@ export function rowsView(layout: Rows & Pick<Layout, "rank">, input: Scan | Unne
   const selection = viewSelection(name, rows, source, isExtended, layout.rank?.inputs ?? null)
   const key = checkedPrimaryKey(name, rows, selection)
   const descending = viewDirections(rows, writtenName(statement.view))
-  checkCoverage(name, key, source, isExtended ? MAX_NEW_KEY_COLUMNS : 1)
+  const maxAdded = source.base.descriptor.stage === undefined ? MAX_NEW_KEY_COLUMNS : MAX_NEW_KEY_COLUMNS_OF_RESULT
+  checkCoverage(name, key, source, isExtended ? maxAdded : 1)
   const conditions = viewWhere(rows, source, selection, target)
   const { uuid, options } = target.storageOf(statement)
   checkTableName(source.base.keyspace, name)

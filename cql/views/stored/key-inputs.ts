@@ -12,6 +12,8 @@ import { columnsIn } from "../../terms/expression-tree.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 export const MAX_NEW_KEY_COLUMNS = 4
+/** Over a stage's result, most of them only wrap that result's key, and so never change. */
+export const MAX_NEW_KEY_COLUMNS_OF_RESULT = 8
 
 export interface RowConditions {
   readonly source: ViewSource
