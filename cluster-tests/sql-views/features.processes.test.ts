@@ -79,7 +79,9 @@ async function check(client: Client, feature: Feature): Promise<Row[][]> {
     all.push(rows)
     const view = await client.metadata.getMaterializedView(keyspaceOf(feature), name)
     const columns = expected.rows(`PRAGMA table_info(${name})`).map((column) => column["name"])
-    expect(new Set(view.columns.map((column) => column.name)), name).toEqual(new Set(columns))
+    // The metadata also has the key columns that the view has added.
+    const key = [...view.partitionKeys, ...view.clusteringKeys].map((column) => column.name)
+    expect(new Set(view.columns.map((column) => column.name)), name).toEqual(new Set([...columns, ...key]))
     expect(view.partitionKeys, name).not.toEqual([])
     expect(tables.map((table) => table.name)).toContain(view.tableName)
   }
