@@ -9,11 +9,9 @@ import { sampleRows } from "./sample-rows.ts"
 const EMPTIED = sampleRows((type) =>
   /^(int|bigint|double|decimal|timestamp|boolean)$/.test(type) ? `blob_as_${type}(0x)` : "null",
 )
-const EXTENDED = readCqlViews().views.map(({ index }) => index)
-const CHOSEN = everyNth(
-  EXTENDED.filter((_, at) => at % 10 === 0),
-  8,
-)
+// A simple view with query_rewrite keeps empty values, because it answers for its table.
+const EXTENDED = readCqlViews().views.filter(({ text }, at) => at % 10 === 0 && !text.includes("query_rewrite = true"))
+const CHOSEN = everyNth(EXTENDED, 8).map(({ index }) => index)
 
 test("extended views take an empty value for null", async () => {
   const withNulls = new Map<number, Result>()
