@@ -15,8 +15,8 @@ export interface Campaign {
    * only when `--only` names it, because a rare known difference would otherwise end the whole run.
    */
   readonly isScript?: boolean
-  /** Only the tests named "workload, seed N" are run, and their results are recorded in the ledger. */
-  readonly isInLedger?: boolean
+  /** Only the tests named "workload, seed N" are run, and the ledger records each workload separately. */
+  readonly hasTestPerSeed?: boolean
 }
 
 /** The random tests of simulated clusters that need no other database as an oracle. */
@@ -30,7 +30,7 @@ export const CAMPAIGNS: readonly Campaign[] = [
     files: SIMULATED,
     unit: "seeds",
     perRound: 500,
-    isInLedger: true,
+    hasTestPerSeed: true,
     environment: (first, count, seconds) => ({
       SIMULATION_FIRST_SEED: String(first),
       SIMULATION_SEEDS: String(count),
@@ -42,7 +42,7 @@ export const CAMPAIGNS: readonly Campaign[] = [
     files: ["cluster-tests/sql-views"],
     unit: "seeds",
     perRound: 10,
-    isInLedger: true,
+    hasTestPerSeed: true,
     environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
   },
   {
@@ -50,7 +50,7 @@ export const CAMPAIGNS: readonly Campaign[] = [
     files: ["simulation/scenario/simulate.slow.test.ts"],
     unit: "seeds",
     perRound: 80,
-    isInLedger: true,
+    hasTestPerSeed: true,
     environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
   },
   {

@@ -7,15 +7,16 @@
 //
 // With any option, fixed parts run only if --only names them.
 //
-// Simulated clusters resume at the seed where the previous run ended (seed-ledger.ts). In each round, every workload
-// that matches `--workloads PATTERN` gets `--seconds` of CPU time. A seed takes between 0.05 and 5 seconds.
+// Every campaign begins at the first seed that none has run (seed-ledger.ts). In each round, every workload of the
+// simulated clusters that matches `--workloads PATTERN` gets `--seconds` of CPU time. A seed takes between 0.05 and 5
+// seconds.
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
-import { CAMPAIGNS } from "./campaigns.ts"
+import { CAMPAIGNS, type Campaign } from "./campaigns.ts"
 import { FIXED_PARTS } from "./fixed-parts.ts"
 import { currentCommit, nextSeed, readLedger, withRange, writeLedger } from "./seed-ledger.ts"
 
@@ -69,7 +70,7 @@ interface Report {
 }
 
 /** Adds the seeds in the report to the ledger, and returns how many ran. */
-function record(report: Report, commit: string): number {
+function recordTests(report: Report, commit: string): number {
   const seeds = new Map<string, { readonly seed: number; readonly hasFailed: boolean }[]>()
   for (const { title, status } of report.testResults.flatMap(({ assertionResults }) => assertionResults)) {
     const [, workload, seed] = /^(.*), seed (\d+)$/.exec(title) ?? []
@@ -86,6 +87,12 @@ function record(report: Report, commit: string): number {
   return [...seeds.values()].flat().length
 }
 
+/** Adds a round to the ledger under the campaign's name, and returns its size. Its first seed replays a failure. */
+function recordRound({ name, perRound }: Campaign, from: number, commit: string, hasFailed: boolean): number {
+  writeLedger(withRange(readLedger(), name, { from, to: from + perRound - 1, commit, failed: hasFailed ? [from] : [] }))
+  return perRound
+}
+
 const vitest = fileURLToPath(new URL("../../node_modules/vitest/vitest.mjs", import.meta.url))
 const reports = mkdtempSync(join(tmpdir(), "belvedere-"))
 const deadlineMs = performance.now() + minutes * 60_000
@@ -94,12 +101,12 @@ for (let round = 0; campaigns.length > 0 && performance.now() < deadlineMs; roun
   for (const campaign of campaigns) {
     const isRequired = round === 0 && values.minutes === undefined
     if (!isRequired && performance.now() > deadlineMs) break
-    const { isInLedger = false } = campaign
-    const first = isInLedger ? nextSeed(readLedger()) : 1 + round * campaign.perRound
+    const { hasTestPerSeed = false } = campaign
+    const first = nextSeed(readLedger())
     const environment = { ALL_SEEDS: "1", ...campaign.environment(first, campaign.perRound, seconds) }
     const variables = Object.entries(environment).map(([key, value]) => `${key}=${value}`)
     const reportFile = join(reports, "report.json")
-    const only = isInLedger
+    const only = hasTestPerSeed
       ? ["-t", `(${values.workloads}).*, seed `, "--reporter=dot", "--reporter=json", `--outputFile.json=${reportFile}`]
       : []
     const commit = currentCommit()
@@ -109,9 +116,9 @@ for (let round = 0; campaigns.length > 0 && performance.now() < deadlineMs; roun
       campaign.isScript === true ? script : [vitest, "run", ...campaign.files, ...only],
       { env: { ...process.env, ...environment }, encoding: "utf8", maxBuffer: 256 * 1024 * 1024 },
     )
-    const count = isInLedger
-      ? record(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit)
-      : campaign.perRound
+    const count = hasTestPerSeed
+      ? recordTests(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit)
+      : recordRound(campaign, first, commit, run.status !== 0)
     if (run.status !== 0) {
       console.error(run.stdout + run.stderr)
       fail(

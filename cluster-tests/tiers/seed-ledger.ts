@@ -1,4 +1,4 @@
-// Records which seeds of each simulated workload `npm run test:long` has run, so that the next run uses fresh ones.
+// Records which seeds of each workload `npm run test:long` has run, so that the next run uses fresh ones.
 //
 // seeds.json: { workload: [{ from, to, commit, failed }] }, newest last. `commit` ends with + if the tree had changes.
 import { execFileSync } from "node:child_process"
