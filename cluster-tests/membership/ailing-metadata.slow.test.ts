@@ -123,6 +123,13 @@ test.each([1, 2])(
   },
 )
 
+test("a schema change does not wait for a node that cannot store, although a quorum needs it", async () => {
+  const session = await start(2)
+  await ail(session, "hung disk")
+  expect(await timed(session, "CREATE TABLE k.fresh (p int PRIMARY KEY)", 1)).toBeLessThan(PROMPT_MS)
+  await expect(session.run("TRUNCATE k.t", QUORUM, 1)).rejects.toThrow("too few replicas have truncated k.t")
+})
+
 test("a change waits for an ailing node that a quorum of its data centre needs", async () => {
   const session = await start(3, { nodes: 6, configure: (node) => ({ dataCenter: node <= 3 ? "west" : "east" }) })
   const { cluster } = session
