@@ -1,5 +1,6 @@
-// Lists every command with its arguments and options in Markdown, with the texts of --help.
-import { type Command, Help, type Option } from "commander"
+// Lists every command with its arguments and options in Markdown, with the texts of --help. What several
+// commands share stands once, and the others refer to it.
+import { type Argument, type Command, Help, type Option } from "commander"
 import { OTHER_USAGE } from "../../cli/local/fault-command.ts"
 import { type Scope, scopeOf } from "../../cli/nodetool/command-scopes.ts"
 import { COMMANDS } from "../../cli/shell/commands/command-table.ts"
@@ -10,26 +11,31 @@ import { commandParsers } from "../surface/commands.ts"
 import { codeList, escaped, table, textBlock } from "./markdown.ts"
 
 type Row = readonly [name: string, meaning: string]
+type Named = readonly [name: string, command: Command]
 
 const HELP = new Help()
 /** These only pass their arguments on, to a parser that is not commander or is that of another command. */
 const PASSING_ON = ["cqlsh", "fault"]
-const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
-  each: "each node",
-  together: "all at once",
-  cluster: "once",
-  own: "once",
-  single: "refused",
-}
+/** Every other command runs on each node. */
+const SCOPES: readonly (readonly [effect: string, scopes: readonly Scope[]])[] = [
+  ["Run on all nodes at once", ["together"]],
+  ["Run only once", ["cluster", "own"]],
+  ["Are refused", ["single"]],
+]
 
 /** Returns the paragraphs of the page. */
 export async function commandReference(): Promise<string[]> {
   const { program, own } = await commandParsers()
   const commands = subcommandsOf(program)
   const contents = commands.map((each) => [`[${each.name()}](#${each.name()})`, purposeOf(each)])
-  const sections = commands.flatMap((each) => [
-    `## ${each.name()}`,
-    ...section(each.name(), own.get(each.name()) ?? each),
+  const parsers = commands.map((each): Named => [each.name(), own.get(each.name()) ?? each])
+  const sections = parsers.flatMap(([name, command], index) => [
+    `## ${name}`,
+    ...section(
+      name,
+      command,
+      parsers.slice(0, index).filter(([earlier]) => earlier !== "node"),
+    ),
   ])
   return [...table(["Command", "Purpose"], contents), ...sections]
 }
@@ -75,14 +81,14 @@ export function optionText(option: Option): string {
   return escaped(HELP.optionDescription(option).replace(/ \(default: (false|\[\])\)/, ""))
 }
 
-function section(name: string, command: Command): string[] {
+function section(name: string, command: Command, earlier: readonly Named[]): string[] {
   switch (name) {
     case "node":
       return ["[Settings](settings.md) lists the options of `belvedere node`."]
     case "cqlsh":
       return ["See [shell](#shell)."]
     case "shell":
-      return [...commandSection(name, command), "[The shell](shell.md) describes its commands."]
+      return [...commandSection(name, command, earlier), "[The shell](shell.md) describes its commands."]
     case "fault": {
       const examples = [...FAULT_USAGE, ...OTHER_USAGE].map(([usage, effect]) => [`\`${usage}\``, escaped(effect)])
       const guide = "[Fault injection](../operations/faults.md) explains them."
@@ -91,49 +97,75 @@ function section(name: string, command: Command): string[] {
     case "nodetool":
       return nodetoolSection(command)
     default:
-      return commandSection(name, command)
+      return commandSection(name, command, earlier)
   }
 }
 
-function commandSection(name: string, command: Command): string[] {
-  const subcommands = subcommandsOf(command)
-  const common = commonOptions(subcommands)
+function commandSection(name: string, command: Command, earlier: readonly Named[]): string[] {
+  const rows = [...command.registeredArguments.map(argumentRow), ...optionRows(command.options, earlier)]
   return [
     `\`belvedere ${usageOf(name, command)}\``,
-    ...table(["Parameter", "Meaning"], parameterRows(command)),
-    ...commonTable(common),
-    ...table(
-      ["Command", "Meaning"],
-      subcommands.flatMap((each) => subcommandRows(each, common)),
-    ),
+    ...table(["Parameter", "Meaning"], rows),
+    ...subcommandTables(subcommandsOf(command), earlier),
   ]
 }
 
 function nodetoolSection(tool: Command): string[] {
   const subcommands = subcommandsOf(tool).toSorted((a, b) => (a.name() < b.name() ? -1 : 1))
-  const common = commonOptions(subcommands)
-  const rows = subcommands.flatMap((command) =>
-    subcommandRows(command, common).map((row, index) => [
-      ...row,
-      index === 0 ? SCOPE_TEXTS[scopeOf(command.name())!] : "",
-    ]),
-  )
+  const names = subcommands.map((each) => each.name())
+  const scopeRows = SCOPES.map(([effect, scopes]) => [
+    codeList(names.filter((name) => scopes.includes(scopeOf(name)!))),
+    effect,
+  ])
   return [
     `\`belvedere ${usageOf("nodetool", tool)}\``,
     "[nodetool](nodetool.md) has the exit codes, and the differences from Cassandra's. These options precede the command:",
-    ...table(["Parameter", "Meaning"], parameterRows(tool)),
-    ...commonTable(common),
-    "The last column says how a command runs on [a whole machine](nodetool.md#a-whole-machine).",
-    ...table(["Command", "Meaning", "With `--machine`"], rows),
+    ...table(["Parameter", "Meaning"], tool.options.map(optionRow)),
+    ...subcommandTables(subcommands, []),
+    "With [`--machine`](nodetool.md#a-whole-machine), a command runs on each node, except for these:",
+    ...table(["Commands", "With `--machine`"], scopeRows),
   ]
 }
 
-function commonTable(common: readonly Option[]): string[] {
-  if (common.length === 0) return []
+function subcommandTables(commands: readonly Command[], earlier: readonly Named[]): string[] {
+  const options = commonOptions(commands)
+  const usual = usualArguments(commands)
+  const shared = [...optionRows(options, earlier), ...[...usual].map(([usage, meaning]) => [`\`${usage}\``, meaning])]
+  const rows = commands.flatMap((command) => {
+    const parameters = [
+      ...command.registeredArguments
+        .filter((each) => usual.get(usageOfArgument(each)) !== argumentText(each))
+        .map(argumentRow),
+      ...command.options.filter((option) => !includes(options, option)).map(optionRow),
+    ]
+    return [
+      [`**\`${usageOf([command.name(), ...command.aliases()].join("|"), command)}\`**`, purposeOf(command)],
+      ...parameters.map(([name, meaning]) => [`&emsp;${name}`, meaning]),
+    ]
+  })
+  const introduction = [
+    ...(options.length > 0 ? ["Every command takes these options after its name."] : []),
+    ...(usual.size > 0 ? ["An argument has the meaning given here, unless its command gives another."] : []),
+  ].join(" ")
   return [
-    `Every command takes ${common.length === 1 ? "this" : "these"} after its name:`,
-    ...table(["Parameter", "Meaning"], common.map(optionRow)),
+    ...(shared.length > 0 ? [introduction] : []),
+    ...table(["Parameter", "Meaning"], shared),
+    ...table(["Command", "Meaning"], rows),
   ]
+}
+
+/** Maps the usage of an argument, such as `[keyspace]`, to its most frequent meaning, if several commands have that. */
+function usualArguments(commands: readonly Command[]): Map<string, string> {
+  const byUsage = Map.groupBy(
+    commands.flatMap((each) => each.registeredArguments),
+    usageOfArgument,
+  )
+  const usual = new Map<string, string>()
+  for (const [usage, all] of byUsage) {
+    const [meaning, uses] = [...Map.groupBy(all, argumentText)].toSorted(([, a], [, b]) => b.length - a.length)[0]!
+    if (uses.length > 1) usual.set(usage, meaning)
+  }
+  return usual
 }
 
 /** Returns the options that all of the commands have, with the same meaning. */
@@ -141,23 +173,36 @@ function commonOptions(commands: readonly Command[]): Option[] {
   return (commands[0]?.options ?? []).filter((option) => commands.every(({ options }) => includes(options, option)))
 }
 
-function includes(options: readonly Option[], { flags, description }: Option): boolean {
-  return options.some((each) => each.flags === flags && each.description === description)
+function includes(options: readonly Option[], { flags, description, defaultValue }: Option): boolean {
+  return options.some(
+    (each) => each.flags === flags && each.description === description && each.defaultValue === defaultValue,
+  )
 }
 
-function subcommandRows(command: Command, common: readonly Option[]): Row[] {
-  const names = [command.name(), ...command.aliases()].join("|")
+/** If an earlier command has several of the options, with the same meanings, one row refers to that command. */
+function optionRows(options: readonly Option[], earlier: readonly Named[]): Row[] {
+  const [closest] = earlier
+    .map(([name, command]) => ({ name, same: options.filter((option) => includes(command.options, option)) }))
+    .toSorted((a, b) => b.same.length - a.same.length)
+  if (closest === undefined || closest.same.length < 2) return options.map(optionRow)
+  const { name, same } = closest
   return [
-    [`**\`${usageOf(names, command)}\`**`, purposeOf(command)],
-    ...parameterRows(command, common).map(([name, meaning]): Row => [`&emsp;${name}`, meaning]),
+    ...options.filter((option) => !same.includes(option)).map(optionRow),
+    [codeList(same.map(({ flags }) => flags)), `as for [${name}](#${name})`],
   ]
 }
 
-function parameterRows(command: Command, omitted: readonly Option[] = []): Row[] {
-  return [
-    ...command.registeredArguments.map((each): Row => [`\`${each.name()}\``, escaped(HELP.argumentDescription(each))]),
-    ...command.options.filter((option) => !includes(omitted, option)).map(optionRow),
-  ]
+function argumentRow(argument: Argument): Row {
+  return [`\`${argument.name()}\``, argumentText(argument)]
+}
+
+function argumentText(argument: Argument): string {
+  return escaped(HELP.argumentDescription(argument))
+}
+
+function usageOfArgument(argument: Argument): string {
+  const name = argument.name() + (argument.variadic ? "..." : "")
+  return argument.required ? `<${name}>` : `[${name}]`
 }
 
 function optionRow(option: Option): Row {

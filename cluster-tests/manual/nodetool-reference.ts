@@ -6,15 +6,22 @@ import { table } from "./markdown.ts"
 const FORMS = join(import.meta.dirname, "../operations/testdata/nodetool-forms.json")
 /** The recorded reports use these names of a keyspace and a table as keys. */
 const PLACEHOLDERS: Readonly<Record<string, string>> = { ks: "KEYSPACE", t: "TABLE" }
+const HISTOGRAM = "{min, mean, p50, p75, p95, p98, p99, p999, max}"
 
 /** Returns the paragraphs of the page. */
 export function nodetoolReference(): string[] {
   const forms = JSON.parse(readFileSync(FORMS, "utf8")) as Record<string, unknown>
-  const rows = Object.entries(forms).map(([command, form]) => [`\`${command.split(" ")[0]}\``, `\`${shapeOf(form)}\``])
-  return table(
-    ["Command", "Fields"],
-    rows.toSorted(([a = ""], [b = ""]) => a.localeCompare(b, "en")),
-  )
+  const rows = Object.entries(forms).map(([command, form]) => [
+    `\`${command.split(" ")[0]}\``,
+    `\`${shapeOf(form).replaceAll(HISTOGRAM, "HISTOGRAM")}\``,
+  ])
+  return [
+    ...table(
+      ["Command", "Fields"],
+      rows.toSorted(([a = ""], [b = ""]) => a.localeCompare(b, "en")),
+    ),
+    `\`HISTOGRAM\` stands for \`${HISTOGRAM}\`.`,
+  ]
 }
 
 /** Returns "" for a number, string or boolean. */

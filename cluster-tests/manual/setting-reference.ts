@@ -112,22 +112,30 @@ function otherNames(): string[] {
   const currentOf = (name: string): string => toCurrentSetting(name, "1", isRead)[0]
   const former = names.filter((name) => isRead(currentOf(name)))
   const ignored = names.filter((name) => !former.includes(name))
+  const withUnit = former.filter((name) => name.replace(/_(in_(ms|kb|mb)|mb_per_sec)$/, "") === currentOf(name))
+  const renamed = former.filter((name) => !withUnit.includes(name))
   return [
     "## Former names",
     "The file may use the names from before Cassandra 4.1, which ScyllaDB still has. A name with a unit takes a plain\n" +
-      "number. The two `_count_warn_threshold` settings include\n" +
-      "Cassandra's 5 system keyspaces and 48 system tables.",
+      "number. These names are the current ones with a unit appended:",
+    nameBlock(withUnit),
+    "The other names have changed more. The two `_count_warn_threshold` settings include Cassandra's 5 system keyspaces\n" +
+      "and 48 system tables.",
     ...table(
       ["Name", "Current name"],
-      former.map((name) => [`\`${name}\``, `\`${currentOf(name)}\``]),
+      renamed.map((name) => [`\`${name}\``, `\`${currentOf(name)}\``]),
     ),
     "## Settings without effect",
     "The node accepts these settings of Cassandra and ScyllaDB, and ignores them. It warns about any other name.",
-    textBlock(
-      ignored
-        .join(" ")
-        .replaceAll(/(.{1,120})(?: |$)/g, "$1\n")
-        .trimEnd(),
-    ),
+    nameBlock(ignored),
   ]
+}
+
+function nameBlock(names: readonly string[]): string {
+  return textBlock(
+    names
+      .join(" ")
+      .replaceAll(/(.{1,120})(?: |$)/g, "$1\n")
+      .trimEnd(),
+  )
 }

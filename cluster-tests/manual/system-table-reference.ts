@@ -45,13 +45,23 @@ const CASSANDRAS_VIEWS = `batch_metrics caches cidr_filtering_metrics_counts cid
   sai_sstable_index_segments sai_sstable_indexes schema_comments schema_security_labels settings snapshots sstable_tasks
   streaming system_logs system_properties thread_pools tombstones_per_read`.split(/\s+/)
 
+/** A key column with one of these descriptions needs no row, because its name says the same. */
+const OBVIOUS = ["The keyspace.", "The table.", "The view."]
+
 /** Returns the paragraphs of the page. system_views comes first, because operators look for its tables. */
 export function systemTableReference(): string[] {
   const tables = describedTables().toSorted((a, b) => (a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1))
   const keyspaces = new Set(["system_views", ...systemKeyspaces().map(({ name }) => name)])
   return [...keyspaces].flatMap((keyspace) => {
     const own = tables.filter((each) => each.keyspace === keyspace)
-    return [`## ${keyspace}`, ...table(["Table", "Content"], own.map(tableRow)), ...own.flatMap(columnSection)]
+    return [
+      `## ${keyspace}`,
+      ...table(
+        ["Table", "Content"],
+        own.map((each) => tableRow(each, own)),
+      ),
+      ...own.flatMap(columnSection),
+    ]
   })
 }
 
@@ -84,9 +94,13 @@ function describedTables(): DescribedTable[] {
   })
 }
 
-function tableRow({ keyspace, name, description, columnTexts, dialects }: DescribedTable): string[] {
+function tableRow(described: DescribedTable, all: readonly DescribedTable[]): string[] {
+  const { keyspace, name, description, columnTexts, dialects } = described
+  const first = all.find((each) => each.description === description)!
+  const repeatsReason = first !== described && description.startsWith("Always empty. ")
+  const content = repeatsReason ? `Always empty, like \`${first.name}\`.` : description
   const only = dialects.length < Object.keys(DIALECTS).length ? ` Only in the dialect ${codeList(dialects)}.` : ""
-  return [columnTexts.size === 0 ? `\`${name}\`` : `[\`${name}\`](#${keyspace}${name})`, description + only]
+  return [columnTexts.size === 0 ? `\`${name}\`` : `[\`${name}\`](#${keyspace}${name})`, content + only]
 }
 
 function columnSection({ keyspace, name, columns, columnTexts }: DescribedTable): string[] {
@@ -96,6 +110,7 @@ function columnSection({ keyspace, name, columns, columnTexts }: DescribedTable)
   const key = [partitionKey.includes(",") ? `(${partitionKey})` : partitionKey, ...namesOf("clustering")].join(", ")
   const rows = columns
     .filter((column) => columnTexts.has(column.name))
+    .filter((column) => column.kind === "regular" || !OBVIOUS.includes(columnTexts.get(column.name)!))
     .map((column) => [`\`${column.name}\``, `\`${typeName(column.type)}\``, columnTexts.get(column.name)!])
   return [`### ${keyspace}.${name}`, `\`PRIMARY KEY (${key})\``, ...table(["Column", "Type", "Meaning"], rows)]
 }
