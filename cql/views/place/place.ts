@@ -1,4 +1,4 @@
-// The third pass: decides what is stored. It compares the key and order that a block needs with those that its source
+// The fifth pass: decides what is stored. It compares the key and order that a block needs with those that its source
 // can be given. Where one base row determines each row, a view with another key provides them (a Layout). Otherwise a
 // part of the plan becomes a stage: a hidden view whose result is stored, and read like a table.
 import { canonicalJson } from "../../../data/support/canonical-json.ts"

@@ -1,4 +1,4 @@
-// The second pass: merges a SELECT with the subqueries below it into one block, which one stored view can compute.
+// The fourth pass: merges a SELECT with the subqueries below it into one block, which one stored view can compute.
 // Expressions are substituted for the subquery's columns, and conditions are pushed down to its Filter or, if it ranks,
 // to its Window.
 import { assert } from "../../../runtime/pure.ts"
