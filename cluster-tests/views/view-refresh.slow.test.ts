@@ -112,7 +112,7 @@ test("a schedule continues under a new leader, and waits for a replica that is d
   expect(cluster.state.viewJobs?.jobs).toHaveLength(2)
 })
 
-forSeeds("refreshes during writes and crashes miss no rows", 2, async (seed) => {
+forSeeds("refreshes during writes and crashes miss no rows", { all: 2, regressions: [31318] }, async (seed) => {
   const random = new SimulatedRandom(`refresh ${seed}`)
   const session = await ViewSession.start(10, { seed }, 1 + random.below(3))
   const { cluster } = session
