@@ -175,6 +175,8 @@ export class GroupHistory {
     // Let in-flight requests finish first.
     await this.#environment.settle(cluster, 12_000)
     await this.#rows("SELECT * FROM k.base")
+    // A build that lost a message continues only after its timeout, and reads fail until it ends.
+    for (const name of [COPY, ...this.#views.map((view) => view.name)]) await this.#rows(`WAIT FOR VIEW k.${name}`)
     const hasPending = ({ views, hints }: SimulatedNode): boolean =>
       views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
     for (let round = 0; round < 3; round++) {

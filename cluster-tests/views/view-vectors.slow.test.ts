@@ -84,8 +84,12 @@ class Run {
       for (let isWritten = false; !isWritten;) {
         await clock.sleep(random.float() * 500)
         const consistency = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all][random.below(3)]!
-        const statement = statementOf(mutation, partition, this.#zeroSeconds - this.#nowSeconds())
-        const done = this.cluster.client(1 + random.below(this.#nodes.length)).query(statement, { consistency })
+        // The request names its time, because a coordinator that holds it would count the TTL from a later second.
+        const nowSeconds = this.#nowSeconds()
+        const statement = statementOf(mutation, partition, this.#zeroSeconds - nowSeconds)
+        const done = this.cluster
+          .client(1 + random.below(this.#nodes.length))
+          .query(statement, { consistency, nowSeconds })
         isWritten = await done.then(
           () => true,
           (error: unknown) => {
