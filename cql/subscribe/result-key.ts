@@ -1,6 +1,5 @@
 // Finds the columns of a query's result that identify a row.
 import type { ColumnSchema, TableSchema } from "../../data/schema/schema.ts"
-import { unwrappedName } from "../../data/schema/logical-columns.ts"
 import { shownTable } from "../../data/schema/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
@@ -17,19 +16,11 @@ interface Candidate {
   readonly isComplete: boolean
 }
 
-/** Replaces `*` with the view's select list, and the other columns that identify a row. */
-export function withKeyColumns(query: SelectStatement, stored: TableSchema): SelectStatement {
-  const table = shownTable(stored)
-  const listed = table.view?.listed
+/** Replaces `*` with the columns that `SELECT *` on the view returns, so that the key's positions refer to them. */
+export function withListedColumns(query: SelectStatement, table: TableSchema): SelectStatement {
+  const listed = shownTable(table).view?.listed
   if (query.selectors !== null || listed === undefined) return query
-  // A grant on the view does not cover those other columns.
-  const key = isDefiner(table)
-    ? []
-    : candidateOf([...(isWhole(table) ? [] : table.partitionKey), ...table.clustering]).parts
-  const values = key.flatMap((part) => columnsIn(valueOf(part, table)))
-  // A wrapper of several values, or of a term that the view does not select, has no column that stands for it.
-  const names = new Set([...listed, ...values.filter((name) => unwrappedName(name) === name)])
-  return { ...query, selectors: [...names].map((name) => selectorOf(columnNode(name), name)) }
+  return { ...query, selectors: listed.map((name) => selectorOf(columnNode(name), name)) }
 }
 
 /** Throws InvalidRequestError if the query selects no key. */
