@@ -50,6 +50,7 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
     const random = new SimulatedRandom(SEED * 1000 + round)
     const backEnd = await SimulatedBackEnd.start({
       dialect: file.dialect,
+      hasViewExtensions: file.hasViewExtensions,
       seed: SEED + round,
       nodes: 1,
       replicationFactor: 1,

@@ -3,6 +3,7 @@
 // The generator's views are asynchronous, so a query can be rewritten to use them at ONE but never at QUORUM. Reading
 // at QUORUM is the usual way to turn rewrite off here, because it needs no schema change. Some requests also turn off
 // the query_rewrite option, so that the statement is compiled without the views.
+import { isDeepStrictEqual } from "node:util"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { type Rows, Wrong, compare } from "./results.ts"
 import { type Request, type RewriteCheck, literally } from "./world.ts"
@@ -70,8 +71,25 @@ export async function checkRewrite(
   const isRepeatable = check.isRepeatable && !request.text.includes(" LIMIT ")
   const rules =
     needsFiltering || isBesideIndex ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
-  compare("the answers differ with query rewrite off and on", comparable(expected, rules), comparable(on, rules))
+  const [wanted, found] = [comparable(expected, rules), comparable(on, rules)]
+  if (differs && !isDeepStrictEqual(wanted, found) && (await isMatched(request, reader))) {
+    // Such a query follows SQL, where a sum of int values is a bigint. Only the names of its columns are CQL's.
+    const preview = await reader.read({ ...request, text: `PREVIEW ${request.text}` }, CONSISTENCY.quorum)
+    const rowsOf = (answer: Rows | string): string[] =>
+      comparable(answer, rules).slice(typeof answer === "string" ? 0 : 1)
+    compare("a query that matches a view differs from its PREVIEW", rowsOf(preview), rowsOf(on))
+  } else compare("the answers differ with query rewrite off and on", wanted, found)
   return off
+}
+
+/** Whether the query matches a view's definition. The plan of a lookup names the table instead. */
+async function isMatched(request: Request, reader: RewriteReader): Promise<boolean> {
+  const plan = await reader.read({ ...request, text: `EXPLAIN ${request.text}` }, CONSISTENCY.one)
+  if (typeof plan === "string") return false
+  return plan.cells.some(
+    ([item, table, text]) =>
+      String(item) === "view" && table?.length === 0 && String(text).startsWith("Query rewritten"),
+  )
 }
 
 /** Drops the table's indexes for the time of one read. */
