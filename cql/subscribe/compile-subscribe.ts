@@ -12,12 +12,14 @@ import { findTable } from "../terms/find-table.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import { type CompileContext, columnReceiver } from "../terms/term.ts"
 import { durationMs } from "../values/duration-text.ts"
-import { resultKey, withListedColumns } from "./result-key.ts"
+import { withListedColumns } from "../select/wrapped-columns.ts"
+import { shownTable } from "../../data/schema/shown-table.ts"
+import { resultKey } from "./result-key.ts"
 
 const MIN_HEARTBEAT_MS = 100
 
 export function compileSubscribe(written: SelectStatement, context: CompileContext): SelectPlan {
-  const statement = withListedColumns(written, findTable(written.table, context))
+  const statement = withListedColumns(written, shownTable(findTable(written.table, context)))
   // Rows become JSON only after they have been matched by key.
   const plan = compileWithRewrites({ ...statement, json: false }, context)
   const column = (name: string, type: CqlType): ColumnSpecification => columnReceiver(plan.table, { name, type })

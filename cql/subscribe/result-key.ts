@@ -5,7 +5,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
-import { columnNode, columnsIn, expressionCql, selectorOf } from "../terms/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import type { SelectDefinition } from "../select/run/select-definition.ts"
 import { withWrappedKeys } from "../select/wrapped-columns.ts"
 import { isDefiner } from "../../data/views/view-maintenance.ts"
@@ -14,13 +14,6 @@ interface Candidate {
   readonly parts: readonly Selectable[]
   /** False if the key also has columns that a query cannot name. */
   readonly isComplete: boolean
-}
-
-/** Replaces `*` with the columns that `SELECT *` on the view returns, so that the key's positions refer to them. */
-export function withListedColumns(query: SelectStatement, table: TableSchema): SelectStatement {
-  const listed = shownTable(table).view?.listed
-  if (query.selectors !== null || listed === undefined) return query
-  return { ...query, selectors: listed.map((name) => selectorOf(columnNode(name), name)) }
 }
 
 /** Throws InvalidRequestError if the query selects no key. */
@@ -45,7 +38,8 @@ export function resultKey(
     missing = needed.filter((_, index) => key[index] === -1).map((part) => valueOf(part, table))
   }
   // The user did not choose the key of such a view, and SQL's rows need none.
-  if (table.view?.semantics === "sql" || isDefiner(table)) return { key: [...selected.keys()], isKeyUnique: false }
+  if (table.view?.semantics === "sql" || table.view?.listed !== undefined || isDefiner(table))
+    return { key: [...selected.keys()], isKeyUnique: false }
   throw new InvalidRequestError(
     `SUBSCRIBE needs the columns that identify a row: add ${missing.map(expressionCql).join(", ")} to the SELECT clause`,
   )
