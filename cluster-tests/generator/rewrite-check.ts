@@ -77,6 +77,10 @@ export async function checkRewrite(
     const preview = await reader.read({ ...request, text: `PREVIEW ${request.text}` }, CONSISTENCY.quorum)
     const rowsOf = (answer: Rows | string): string[] =>
       comparable(answer, rules).slice(typeof answer === "string" ? 0 : 1)
+    const namesOf = ([columns = ""]: string[]): string[] =>
+      columns.split(" | ").map((column) => column.replace(/ \w+(<.*>)?$/, ""))
+    if (typeof expected !== "string" && typeof on !== "string")
+      compare("a query that matches a view has other column names", namesOf(wanted), namesOf(found))
     compare("a query that matches a view differs from its PREVIEW", rowsOf(preview), rowsOf(on))
   } else compare("the answers differ with query rewrite off and on", wanted, found)
   return off

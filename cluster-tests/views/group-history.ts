@@ -16,6 +16,7 @@ import {
 } from "../../coordinator/views/aggregates/aggregate-messages.ts"
 import { readRecords, receivedPage, resultsOf } from "../../coordinator/views/aggregates/group-records.ts"
 import { EntryAggregator, type PartialAggregate } from "../../coordinator/views/aggregates/partial-aggregate.ts"
+import { buildState } from "../../coordinator/views/state/view-state.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import { aggregateCommand } from "../../cql/select/run/view-aggregates.ts"
@@ -176,7 +177,9 @@ export class GroupHistory {
     await this.#environment.settle(cluster, 12_000)
     await this.#rows("SELECT * FROM k.base")
     // A build that lost a message continues only after its timeout, and reads fail until it ends.
-    for (const name of [COPY, ...this.#views.map((view) => view.name)]) await this.#rows(`WAIT FOR VIEW k.${name}`)
+    const isBuilt = ({ metadata }: SimulatedNode): boolean =>
+      cluster.table("k", "base").views.every((view) => buildState(metadata.current(), view) === "built")
+    await cluster.simulation.run(() => cluster.running.every(isBuilt), { maxMs: 120_000 })
     const hasPending = ({ views, hints }: SimulatedNode): boolean =>
       views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
     for (let round = 0; round < 3; round++) {
