@@ -173,6 +173,8 @@ class History {
         ERROR_CODE.readFailure,
         ERROR_CODE.server,
         ERROR_CODE.overloaded,
+        // A node refuses its clients while it knows of a change that its stalled disk has not stored.
+        ERROR_CODE.isBootstrapping,
       ]
       if (error instanceof RequestError && codes.includes(error.code)) return null
       throw error
@@ -186,7 +188,7 @@ class History {
 
 forSeeds(
   "schema changes through nodes that lag",
-  10,
+  { all: 10, regressions: [335773] },
   async (_seed, environment) => {
     const cluster = await environment.start({ schema: testSchema(1), inMemory: true })
     await ask(cluster, 1, KEYSPACE.replace("3", String(environment.knobs.copies)))
@@ -195,6 +197,7 @@ forSeeds(
     const history = new History(cluster, environment.nodes)
     for (let step = 0; step < 20; step++) await history.step()
     await environment.settle(cluster, 20_000)
+    for (const node of environment.nodes) await ask(cluster, node, SELECT)
     await history.step()
     expect(history.confirmed).toBeGreaterThan(0)
   },
