@@ -74,7 +74,8 @@ export async function checkRewrite(
   const [wanted, found] = [comparable(expected, rules), comparable(on, rules)]
   if (differs && !isDeepStrictEqual(wanted, found) && (await isMatched(request, reader))) {
     // Such a query follows SQL, where a sum of int values is a bigint. Only the names of its columns are CQL's.
-    const preview = await reader.read({ ...request, text: `PREVIEW ${request.text}` }, CONSISTENCY.quorum)
+    const text = `PREVIEW ${request.text.replace(/ ALLOW FILTERING$/, "")}`
+    const preview = await reader.read({ ...request, text }, CONSISTENCY.quorum)
     const rowsOf = (answer: Rows | string): string[] =>
       comparable(answer, rules).slice(typeof answer === "string" ? 0 : 1)
     const namesOf = ([columns = ""]: string[]): string[] =>
