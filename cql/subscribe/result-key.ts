@@ -37,7 +37,7 @@ export function resultKey(
     if (!key.includes(-1)) return { key, isKeyUnique: isComplete && !needed.flatMap(columnsIn).some(isMasked) }
     missing = needed.filter((_, index) => key[index] === -1).map((part) => valueOf(part, table))
   }
-  // The user did not choose the key of such a view, and SQL's rows need none.
+  // An extended view may have key columns that the user did not choose or cannot select, and SQL's rows need no key.
   if (table.view?.semantics === "sql" || table.view?.listed !== undefined || isDefiner(table))
     return { key: [...selected.keys()], isKeyUnique: false }
   throw new InvalidRequestError(
