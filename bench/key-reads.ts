@@ -4,12 +4,13 @@
 //   npm run bench -- key-reads [--nodes 3,48] [--forms entries,totals] [--rows 5000] [--groups 20] [--reads 500]
 //     [--tokens 16]
 //
-// Messages and bytes are those between nodes, and rows are the stored rows examined. CPU time includes the simulator's.
-// What the idle cluster uses in the same simulated time is subtracted.
+// Messages and bytes are those between nodes, without heartbeats and other control messages. Rows are the stored rows
+// examined. CPU time includes the simulator's. What the idle cluster uses in the same simulated time is subtracted.
 import { strictEqual } from "node:assert"
 import { parseArgs } from "node:util"
 import { ViewSession } from "../cluster-tests/simulated/view-session.ts"
 import { CONSISTENCY } from "../cql/errors.ts"
+import { LANE } from "../runtime/network.ts"
 import type { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import { formClause } from "./replicated/shop.ts"
 import { type Row, printTable } from "./report.ts"
@@ -75,8 +76,11 @@ function meter(cluster: SimulatedCluster): () => Totals {
   for (const { parts } of cluster.running) {
     const send = parts.network.send.bind(parts.network)
     parts.network.send = (to, lane, bytes) => {
-      sent.messages++
-      sent.bytes += bytes.length
+      // Control messages come in bursts, so an idle period of the same length would not cancel them out.
+      if (lane !== LANE.control) {
+        sent.messages++
+        sent.bytes += bytes.length
+      }
       return send(to, lane, bytes)
     }
   }
