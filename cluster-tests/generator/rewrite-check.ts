@@ -72,10 +72,15 @@ export async function checkRewrite(
   const rules =
     needsFiltering || isBesideIndex ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
   const [wanted, found] = [comparable(expected, rules), comparable(on, rules)]
-  if (differs && !isDeepStrictEqual(wanted, found) && (await isMatched(request, reader))) {
+  const isUnexplained = differs && !isDeepStrictEqual(wanted, found)
+  const plan = isUnexplained ? await explain(request, reader) : null
+  if (typeof plan === "string" && plan === on) {
+    // The query has no plan. SQL rejects some constants that CQL accepts, such as the logarithm of a negative number.
+    const preview = await previewOf(request, reader)
+    compare("a query is rejected differently from its PREVIEW", typeof preview === "string" ? [preview] : [], [on])
+  } else if (plan !== null && isMatched(plan)) {
     // Such a query follows SQL, where a sum of int values is a bigint. Only the names of its columns are CQL's.
-    const text = `PREVIEW ${request.text.replace(/ ALLOW FILTERING$/, "")}`
-    const preview = await reader.read({ ...request, text }, CONSISTENCY.quorum)
+    const preview = await previewOf(request, reader)
     const rowsOf = (answer: Rows | string): string[] =>
       comparable(answer, rules).slice(typeof answer === "string" ? 0 : 1)
     const namesOf = ([columns = ""]: string[]): string[] =>
@@ -87,9 +92,17 @@ export async function checkRewrite(
   return off
 }
 
+function explain(request: Request, reader: RewriteReader): Promise<Rows | string> {
+  return reader.read({ ...request, text: `EXPLAIN ${request.text}` }, CONSISTENCY.one)
+}
+
+function previewOf(request: Request, reader: RewriteReader): Promise<Rows | string> {
+  const text = `PREVIEW ${request.text.replace(/ ALLOW FILTERING$/, "")}`
+  return reader.read({ ...request, text }, CONSISTENCY.quorum)
+}
+
 /** Whether the query matches a view's definition. The plan of a lookup names the table instead. */
-async function isMatched(request: Request, reader: RewriteReader): Promise<boolean> {
-  const plan = await reader.read({ ...request, text: `EXPLAIN ${request.text}` }, CONSISTENCY.one)
+function isMatched(plan: Rows | string): boolean {
   if (typeof plan === "string") return false
   return plan.cells.some(
     ([item, table, text]) =>
@@ -113,7 +126,7 @@ async function readWithoutIndexes(
 }
 
 async function checkNoFilter(request: Request, reader: RewriteReader): Promise<void> {
-  const plan = await reader.read({ ...request, text: `EXPLAIN ${request.text}` }, CONSISTENCY.one)
+  const plan = await explain(request, reader)
   if (typeof plan === "string") throw new Wrong(`EXPLAIN is rejected: ${plan}`)
   if (plan.cells.some(([item]) => String(item) === "filter"))
     throw new Wrong("a view is filtered without ALLOW FILTERING")
