@@ -37,7 +37,9 @@ export class RewriteViews {
     if (table.isCounter || this.#model.rewriteViewsOf(table).length >= MAX_VIEWS_PER_TABLE) return null
     // Skip indexed columns, because a condition on one is never rewritten.
     const isIndexed = (column: Column): boolean => table.indexes.some((index) => index.column === column)
-    const [first, second] = choices.shuffled(scalarColumns(table).filter((column) => !isIndexed(column)))
+    const candidates = scalarColumns(table).filter((column) => !isIndexed(column))
+    const searchable = candidates.filter(hasOneEncoding)
+    const [first, second] = choices.shuffled(isUsual && searchable.length > 0 ? searchable : candidates)
     const isFiltered = !isUsual && second !== undefined && choices.chance(25)
     const operator = choices.one(["=", ...RANGES])
     const filter = isFiltered ? { column: second, operator, value: choices.one(second.pool) } : null
@@ -208,6 +210,11 @@ function groupsDefinition(view: RewriteView): string {
 function whereOf({ filter }: RewriteView): string {
   if (filter === null) return ""
   return write(cql` WHERE ${nameOf(filter.column)} ${filter.operator} ${filter.value}`, LITERAL).text
+}
+
+/** Whether equal values have the same bytes. Otherwise a lookup by this partition key could miss rows, and is not used. */
+function hasOneEncoding({ type }: Column): boolean {
+  return keyFormOf(type) === null
 }
 
 /** Returns the regular columns that are comparable and can be part of a key. */
