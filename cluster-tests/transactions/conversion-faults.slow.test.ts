@@ -25,7 +25,7 @@ const KNOBS = {
 }
 
 // Sample 0 catches every bug of planted/conversion-bugs.ts.
-forSeeds("a table becomes transactional under faults", { all: 40, sample: [1, 4, 6, 23] }, check, KNOBS)
+forSeeds("a table becomes transactional under faults", { all: 40, sample: [1, 4, 6, 12, 23] }, check, KNOBS)
 
 async function check(seed: number, environment: Environment): Promise<void> {
   const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1, autoRepair: false })
