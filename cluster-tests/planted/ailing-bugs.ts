@@ -26,7 +26,7 @@ export const AILING_BUGS: readonly PlantedBug[] = [
     file: "coordinator/views/outbox/outbox-dispatcher.ts",
     right: "return this.#isAlive(target) && this.#options.liveness.canStore(target)",
     wrong: "return this.#isAlive(target)",
-    test: [TESTS, "views beside"],
+    test: ["cluster-tests/replication/ailing-nodes.slow.test.ts", "a full replica causes no back pressure"],
   },
   {
     name: "ailing-leader-stays",
@@ -66,6 +66,6 @@ export const AILING_BUGS: readonly PlantedBug[] = [
     file: "coordinator/counters/counter-writes.ts",
     right: "view.orderByHealth(alive)",
     wrong: "",
-    test: [TESTS, "counters beside"],
+    test: [TESTS, "counters beside a full disk"],
   },
 ]

@@ -118,7 +118,7 @@ test("a full replica causes no back pressure, and gets its view updates once it 
     await session.run(put(p), QUORUM)
     await cluster.sleep(50)
   }
-  expect(cluster.node(1).views.liveBacklog).toBe(0)
+  expect(cluster.node(1).views).toMatchObject({ liveBacklog: 0, liveRetries: 0 })
   cluster.simulation.disk(3).capacityBytes = 2 ** 40
   await cluster.simulation.run(() => cluster.running.every(({ views }) => views.pending === 0), { maxMs: 60_000 })
   expect(await session.shown("v")).toHaveLength(101)
@@ -135,7 +135,7 @@ test("a replica that is always behind in the schema of another table still takes
     await session.run(`ALTER TABLE k.other WITH comment = '${p}'`, QUORUM)
     await session.run(put(p), QUORUM)
     await cluster.sleep(1000)
-    backlogs.push(cluster.node(1).views.liveBacklog)
+    backlogs.push(cluster.node(1).views.liveBacklog + cluster.node(1).views.liveRetries)
   }
   expect(cluster.node(3).metadata.current().epoch).toBeLessThan(cluster.node(1).metadata.current().epoch)
   // The updates of the last few syncs.

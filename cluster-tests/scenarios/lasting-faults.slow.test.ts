@@ -20,6 +20,7 @@ test.each([
     "node3",
   ],
   ["counters beside a hung disk", "nodes=4 sync=batch", "counters", "disk-slow node1 1d", "node1"],
+  ["counters beside a full disk", "nodes=4 segmentBytes=4096", "counters", "disk-full node1", "node1"],
   ["transactions beside pauses", "nodes=3", "transactions", "wait 1s", "node2 --pause 3s --every 4s"],
 ])("%s work", async (_, knobs, workloads, fault, tolerated) => {
   const { failure } = await run(`cluster ${knobs}`, `load ${workloads}`, fault, `tolerate ${tolerated}`)

@@ -20,6 +20,7 @@ export function gaugesOf({ node, coordinator, views, process, parts }: Simulated
   const gauges = [
     { name: "open requests", value: coordinator.inFlight, slack: 10, limit: 1000 },
     { name: "view updates queued for live replicas", value: views.liveBacklog, slack: queueSlack, limit: 5000 },
+    { name: "view updates rejected by live replicas", value: views.liveRetries, slack: 10, limit: 5000 },
     { name: "timers", value: process.clock.scheduler.pendingOf(process.clock), slack: 30, limit: 5000 },
     { name: "messages a round", value: process.network.sentCount, slack: 100, limit: 10_000, isCounter: true },
   ]
