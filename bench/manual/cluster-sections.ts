@@ -12,7 +12,7 @@ const FAULTS: Readonly<Record<string, string>> = {
   "slow-disk": "1 s for each sync",
   "full-disk": "Full disk",
 }
-const COSTLY = ["view3", "synchronous"]
+const VIEW_WRITES = ["view1", "view3", "synchronous"]
 
 export const CLUSTER_SECTIONS: Readonly<Record<string, (results: Results) => string>> = {
   saturated: ({ rows }) =>
@@ -57,7 +57,7 @@ export const CLUSTER_SECTIONS: Readonly<Record<string, (results: Results) => str
     ),
   cluster: ({ rows }) =>
     table(
-      COSTLY.map((name) => rows.cluster.find(({ workload }) => String(workload).split(" ")[0] === name) ?? {}),
+      VIEW_WRITES.map((name) => rows.cluster.find(({ workload }) => String(workload).split(" ")[0] === name) ?? {}),
       { Request: request, "Per second": "requests/s", "CPU µs": "settled us", "p99 ms": "p99 ms" },
     ),
   ailing: ({ rows }) =>
