@@ -135,7 +135,7 @@ async function runWorld(seed: number, options: CampaignOptions, counts: Counts):
 }
 
 /** Runs the steps on a new cluster. Returns the kind of the first failure, or null if there is none. */
-async function replay(steps: readonly Step[], seed: number, options: CampaignOptions): Promise<string | null> {
+export async function replay(steps: readonly Step[], seed: number, options: CampaignOptions): Promise<string | null> {
   const cluster = await startWorldCluster(seed, options, new Counts())
   for (const step of steps) {
     const { problem } = await cluster.run(step)

@@ -6,9 +6,10 @@
 import { expect, test } from "vitest"
 import { NATIVE_TYPE_NAMES, nativeType } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/types/cql-type.ts"
-import { failureText, runCampaign } from "./campaign.ts"
+import { failureText, replay, runCampaign } from "./campaign.ts"
 import { EVERYTHING } from "./choices.ts"
 import { signaturesFor, uncalledFunctions } from "./signatures.ts"
+import { type Request, literally } from "./world.ts"
 import { sampled } from "../tiers/sample.ts"
 
 const SEED = Number(process.env["GENERATOR_SEED"] ?? 1)
@@ -70,4 +71,18 @@ test.each([
   // With extensions, the same seed would draw other statements.
   const profile = { ...EVERYTHING, hasExtensions: false }
   expect((await runCampaign({ seed, statements: 400, nodes: 1, profile })).failures.map(failureText)).toEqual([])
+})
+
+test("a query that only a view can serve may be rejected by SQL's rules, as its PREVIEW is", async () => {
+  const rules = { isOrdered: false, isRepeatable: true, partitionColumns: 0, altersViews: false }
+  const requests: Request[] = [
+    literally(["CREATE TABLE t (k int PRIMARY KEY, v decimal)"]),
+    literally(["CREATE MATERIALIZED VIEW x AS SELECT k, v FROM t PRIMARY KEY (v, k) WITH query_rewrite = true"]),
+    {
+      ...literally(["SELECT k, log10((float) -1) FROM t WHERE v IN ()"]),
+      rewrite: { table: "t", views: ["x"], ...rules },
+    },
+  ]
+  const steps = requests.map((request) => ({ kind: "ask" as const, request, literal: null }))
+  expect(await replay(steps, 1, { seed: 1, statements: steps.length, nodes: 1 })).toBeNull()
 })

@@ -125,7 +125,7 @@ export class RewriteViews {
     // queries that the base table rejects. ALLOW FILTERING avoids that case.
     const hasBooleanKey = view.key.some(({ type }) => typeName(type) === "boolean")
     // The same applies to a view whose groups merge base partitions with equal keys, such as 1.5 and 1.50.
-    const mergesPartitions = aggregates !== null && partition.some(({ type }) => keyFormOf(type) !== null)
+    const mergesPartitions = aggregates !== null && !partition.every(hasOneEncoding)
     const filtering = hasBooleanKey || mergesPartitions || choices.chance(85) ? " ALLOW FILTERING" : ""
     const common = { table, isOrdered, isUnpaged: false }
     if (aggregates !== null) {
@@ -212,7 +212,7 @@ function whereOf({ filter }: RewriteView): string {
   return write(cql` WHERE ${nameOf(filter.column)} ${filter.operator} ${filter.value}`, LITERAL).text
 }
 
-/** Whether equal values have the same bytes. Otherwise a lookup by this partition key could miss rows, and is not used. */
+/** Whether equal values have the same bytes. If not, query rewrite avoids a view that is partitioned by the column. */
 function hasOneEncoding({ type }: Column): boolean {
   return keyFormOf(type) === null
 }
