@@ -86,7 +86,7 @@ function meter(cluster: SimulatedCluster): () => Totals {
   }
   return () => {
     const { user, system } = process.cpuUsage()
-    const rows = cluster.running.reduce((sum, { store }) => sum + (store.rowsMerged?.() ?? 0), 0)
+    const rows = cluster.running.reduce((sum, { store }) => sum + store.rowsMerged(), 0)
     return { ...sent, rows, "cpu us": user + system }
   }
 }

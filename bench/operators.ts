@@ -79,7 +79,7 @@ async function measure(
     if (query !== null) await tables.execute("WAIT FOR VIEW v USING TIMEOUT 9m")
   }
   const repeated = (what: string, work: () => Promise<void>): Promise<void> => bench.repeated(what, work, WARM_SECONDS)
-  let isChanged = false
+  let isChanged = false as boolean
   const write = async (orders: number): Promise<void> => {
     isChanged = !isChanged
     const update = `UPDATE orders SET ${isChanged ? change : undo} WHERE id = :id`

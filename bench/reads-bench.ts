@@ -83,6 +83,7 @@ export class ReadsBench {
   async execute(query: string, consistency: number = quorum): Promise<types.Row[]> {
     const result = await this.client.execute(query, [], { consistency })
     const rows: types.Row[] = []
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- The driver's types omit undefined.
     if (result.rows !== undefined) for await (const row of result) rows.push(row)
     return rows
   }

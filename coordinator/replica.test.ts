@@ -48,6 +48,7 @@ class ReplicaBench {
       clock: { atTurnEnd: (fn: () => void) => this.#turnEnd.push(fn), monotonicMs: () => 0 },
       metadata: { current: () => snapshot, waitFor: () => undefined },
       store: {
+        damage: { tables: new Set() },
         apply: () => ({ segment: 1, offset: 1 }),
         writeOut: () => {
           this.log.push("write out")

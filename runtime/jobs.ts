@@ -27,3 +27,22 @@ export interface Jobs {
   run<K extends JobKind>(kind: K, spec: JobSpecs[K], signal: AbortSignal): Promise<JobResults[K]>
   stop(): Promise<void>
 }
+
+export interface MonitoredJobs extends Jobs {
+  stats(): JobStats
+}
+
+export interface JobStats {
+  readonly foreground: PoolStats
+  /** Null if one pool runs all jobs. */
+  readonly background: PoolStats | null
+}
+
+export interface PoolStats {
+  readonly active: number
+  /** The maximum number of active jobs. */
+  readonly limit: number
+  readonly pending: number
+  /** Jobs finished since the process started, including failed ones but not those whose thread died. */
+  readonly completed: number
+}

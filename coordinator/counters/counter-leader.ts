@@ -145,7 +145,7 @@ export class CounterLeader {
     try {
       await this.#tracing.run(trace, () => this.#store.read(rowCommand(table, key, row), existing))
     } catch (cause) {
-      const isDamaged = kindOfError(cause) === "expected" && this.#store.damage?.isSound(table.id) === false
+      const isDamaged = kindOfError(cause) === "expected" && !this.#store.damage.isSound(table.id)
       throw isDamaged ? new UnreadableShardError("the counter's shard is unreadable", { cause }) : cause
     }
     const cells = row.cells.map((cell) => (isDelta(cell) ? this.#incrementedShard(cell, existing) : cell))

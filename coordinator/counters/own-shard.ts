@@ -37,7 +37,7 @@ export class OwnShard {
    */
   path(tables: readonly TableId[]): Buffer {
     for (const table of tables) {
-      const version = this.#store.damage?.versionOf(table) ?? 0
+      const version = this.#store.damage.versionOf(table)
       if (version === (this.#versions.get(table) ?? 0)) continue
       this.#versions.set(table, version)
       this.#path = this.#newPath()

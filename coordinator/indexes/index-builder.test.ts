@@ -1,14 +1,13 @@
 // Tests the index builder alone. If a finished build cannot be recorded in the metadata log, only that step is retried.
 // If the build itself fails, it is repeated.
 import { expect, test } from "vitest"
-import { createSimulation } from "../../runtime/simulated/simulation.ts"
-import type { LocalStore } from "../../data/store/local-store.ts"
+import { wholeTable } from "../../simulation/cluster/cluster.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/schema/table-options.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import { encodeClustering } from "../../data/rows/row-format.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { MutationWriter } from "../../data/rows/mutation.ts"
-import { MemoryStore } from "../../simulation/cluster/memory-store.ts"
+import { StoreRig } from "../../storage/testing-store.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
@@ -45,18 +44,23 @@ const SCHEMA: SchemaDescriptor = {
   ],
 }
 
+interface Parts {
+  readonly metadata: ClusterMetadata
+  readonly rig: StoreRig
+  readonly proposed: Change[]
+  walks(): number
+  /** Returns the rows of the index's table. */
+  entries(): Buffer[]
+}
+
 /**
  * Creates fake metadata that rejects the first `refusals` changes, and a one-row store whose first `failures` scans
  * fail.
  */
-function parts(
-  refusals: number,
-  failures: number,
-): { metadata: ClusterMetadata; store: LocalStore; proposed: Change[]; walks: () => number; written: Buffer[] } {
+async function parts(refusals: number, failures: number): Promise<Parts> {
   const state = applyChange(emptyState("test"), { kind: "schema", expected: 0, schema: SCHEMA })
   const snapshot: Snapshot = buildSnapshot(state, [], null)
   const proposed: Change[] = []
-  const written: Buffer[] = []
   let walks = 0
   const metadata: Partial<ClusterMetadata> = {
     current: () => snapshot,
@@ -66,11 +70,11 @@ function parts(
       return proposed.length <= refusals ? Promise.reject(new Error("nobody orders the log")) : Promise.resolve(9)
     },
   }
-  const memory = new MemoryStore({ obligation: () => undefined }, [])
   const table = snapshot.schema.tableById(TABLE.id)!
   const index = table.indexes[0]!.table
   // The row is written before the store knows the index.
-  memory.setTables([{ ...table, indexes: [] }, index])
+  const rig = await new StoreRig([{ ...table, indexes: [] }, index]).open()
+  const { store } = rig
   const [key, writer] = [Buffer.from([0, 0, 0, 7]), new MutationWriter()]
   const cell = {
     column: 1,
@@ -86,31 +90,34 @@ function parts(
   writer.beginUpdate(TABLE.id)
   writer.row({ ...row, cells: [{ ...cell, value: key }] })
   writer.endUpdate()
-  void memory.apply(writer.end(), "client", null)
-  const scan = memory.scan.bind(memory)
-  memory.scan = (step, into) => {
+  await rig.settle(Promise.resolve(store.apply(writer.end(), "client", null)))
+  const scan = store.scan.bind(store)
+  store.scan = (step, into) => {
     if (++walks <= failures) throw new Error("the disk is slow today")
     return scan(step, into)
   }
-  const store: LocalStore = memory
-  const apply = memory.apply.bind(memory)
-  memory.apply = (mutation, ...rest) => {
-    written.push(Buffer.from(mutation))
-    return apply(mutation, ...rest)
+  const entries = (): Buffer[] => {
+    const rows: Buffer[] = []
+    void store.read(wholeTable(index), {
+      partition: () => undefined,
+      rangeTombstone: () => undefined,
+      row: (bytes, from, to) => rows.push(Buffer.from(bytes.subarray(from, to))) > 0,
+      partitionEnd: () => undefined,
+    })
+    return rows
   }
-  return { metadata: metadata as ClusterMetadata, store, proposed, walks: () => walks, written }
+  return { metadata: metadata as ClusterMetadata, rig, proposed, walks: () => walks, entries }
 }
 
-async function build(refusals: number, failures: number): Promise<ReturnType<typeof parts> & { bugs: string[] }> {
+async function build(refusals: number, failures: number): Promise<Parts & { bugs: string[] }> {
   const bugs: string[] = []
-  const simulation = createSimulation(1)
-  const { clock } = simulation.start(1)
-  const made = parts(refusals, failures)
+  const made = await parts(refusals, failures)
+  const { clock } = made.rig.process
   const builder = new IndexBuilder({
     self: 1,
     incarnation: 1,
     indexFile: { read: () => null, write: () => Promise.resolve() },
-    store: () => made.store,
+    store: () => made.rig.store,
     metadata: made.metadata,
     clock,
     sizes: DEFAULT_SIZES,
@@ -118,15 +125,15 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
     reportBug: (error) => void bugs.push(String(error)),
   })
   builder.start()
-  await simulation.run(10_000)
+  await made.rig.pass(10)
   builder.stop()
   return { ...made, bugs }
 }
 
 test("a build writes the entries of every row and is recorded in the metadata", async () => {
-  const { proposed, walks, written } = await build(0, 0)
+  const { proposed, walks, entries } = await build(0, 0)
   expect(walks()).toBe(1)
-  expect(written.map((mutation) => mutation.includes(Buffer.from([0, 0, 0, 4, 0, 0, 0, 7])))).toEqual([true])
+  expect(entries().map((row) => row.includes(Buffer.from([0, 0, 0, 4, 0, 0, 0, 7])))).toEqual([true])
   expect(proposed).toEqual([{ kind: "viewBuild", view: 1001, node: 1, status: "SUCCESS" }])
 })
 

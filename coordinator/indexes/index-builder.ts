@@ -163,6 +163,7 @@ export class IndexBuilder {
           continue
         }
         count += rows
+        // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
         if (scan.rows.isDone) break
         await scope.installed?.(scan.rows.token)
         log(`Index ${table.keyspace}.${index.name}: ${count} rows so far`)

@@ -137,7 +137,7 @@ export class IndexReads {
     const ring = this.#ring(table.keyspace)
     if (ring.length === 0 || !ring.every(({ placement }) => placement.read.includes(self))) return false
     try {
-      return this.#deps.store.searchDirect?.(request) === true
+      return this.#deps.store.searchDirect(request)
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
       // A file is damaged. The general path now asks the other replicas too.

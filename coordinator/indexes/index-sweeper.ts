@@ -149,7 +149,7 @@ export class IndexSweeper {
 
   #hasAllRows({ table }: Sweep, { row }: StoredRow): boolean {
     const { metadata, self, store } = this.#options
-    if (store().damage?.tables.has(table.id) === true) return false
+    if (store().damage.tables.has(table.id)) return false
     if (metadata.current().schema.tableById(table.id)?.descriptor.load !== undefined) return false
     const { high, low } = decodeEntry(row.clustering).token
     return metadata.current().placement(table.keyspace, high, low).read.includes(self)

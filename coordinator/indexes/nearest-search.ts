@@ -45,7 +45,7 @@ async function searchReplica(
   nearest: Nearest,
   consistency: Consistency,
 ): Promise<NearestRows | null> {
-  if (node === deps.self) return (await deps.store.nearest?.(command.table.id, nearest)) ?? null
+  if (node === deps.self) return deps.store.nearest(command.table.id, nearest)
   const response = await new Promise<Buffer | undefined>((resolve) => {
     exchanges.start(
       { ...command, nearestKeys: nearest },

@@ -75,9 +75,10 @@ async function protect(
   const snapshot = metadata.current()
   const unsafe = unsafeToDelete(snapshot, liveness, keyspace, self).map(({ range }) => range)
   // The new owners have streamed nothing from an incomplete range.
-  const unstreamed =
-    damage?.tables.has(id) === true ? differenceOf(damage.rangesOf(id), ownedRanges(snapshot, keyspace, self)) : []
-  const last = unionOf([...unsafe, ...unstreamed]).filter((range) => damage?.holds(id, [range]) === true)
+  const unstreamed = damage.tables.has(id)
+    ? differenceOf(damage.rangesOf(id), ownedRanges(snapshot, keyspace, self))
+    : []
+  const last = unionOf([...unsafe, ...unstreamed]).filter((range) => damage.holds(id, [range]))
   const isDue = isSnapshotDue(snapshot, keyspace, self)
   if (last.length === 0 && !(isDue && hasAutoSnapshots && options.allowAutoSnapshot)) return
   // Every attempt uses the same name, so that a retry does not take a second snapshot of a half-cleaned table.

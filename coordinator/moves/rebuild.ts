@@ -59,6 +59,7 @@ export class Rebuild {
         run.waitsFor = null
         if (run.isCancelled) return "aborted"
         if (await this.#runOnce(run, keyspace, dataCenter)) return "done"
+        // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
         if (untilStable === undefined && !run.isCancelled) return "interrupted"
       }
     })

@@ -91,9 +91,9 @@ export class TableCopy {
    */
   async run(): Promise<void> {
     const { files } = this.#deps
-    const end = files?.suspendPurging(this.#plan.table.id)
+    const end = files.suspendPurging(this.#plan.table.id)
     try {
-      if (files !== null && this.#plan.suspect === undefined)
+      if (this.#plan.suspect === undefined)
         await new BlockCopy(this.#deps, files.blocks, this.#plan, this.stats).run(this.#remainingRanges)
       this.#remainingRanges = this.#remainingRanges.filter(isUnfinished)
       // Wait for all #work loops before throwing, so that none of them overlaps with a retry.
@@ -105,7 +105,7 @@ export class TableCopy {
       await this.#save()
       if (this.#stall !== null) throw this.#stall
     } finally {
-      end?.()
+      end()
     }
   }
 
@@ -117,7 +117,7 @@ export class TableCopy {
     const table = this.#plan.currentSchema()
     if (table === null) return null
     // A TRUNCATE ends the marks, and with them the rebuilding of views and indexes that follows a refill.
-    const isRebuilt = this.#deps.isRefill === true && this.#deps.damage?.tables.has(table.id) === true
+    const isRebuilt = this.#deps.isRefill === true && this.#deps.damage.tables.has(table.id)
     return isRebuilt || table.views.length + table.indexes.length === 0 ? this.#deps.files : null
   }
 

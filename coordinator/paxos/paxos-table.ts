@@ -97,8 +97,7 @@ export function loadState(
     after: null,
   }
   // A commit record claims that the replica has the commit's rows.
-  if (store.damage?.tables.has(table.id) === true && store.damage.affects({ ...command, table }))
-    throw new IncompleteError(table)
+  if (store.damage.tables.has(table.id) && store.damage.affects({ ...command, table })) throw new IncompleteError(table)
   const sink = new StateSink(paxos, table, key, nowSeconds, validFrom)
   const reading = store.read(command, sink)
   return isPromise(reading) ? reading.then(() => sink.state) : sink.state

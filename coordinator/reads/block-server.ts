@@ -83,7 +83,6 @@ export class BlockServer {
 
   async #openSegment({ table, range, format, isFirst, flushes }: OpenRequest): Promise<Response> {
     const { blocks, store, sizes, clock } = this.#deps
-    if (!blocks) return BLOCK_OUTCOME.declined
     const { diskBytes, memtableBytes } = store.stats(table)
     if (isFirst && diskBytes + memtableBytes < sizes.streamBlocksFromBytes) return BLOCK_OUTCOME.declined
     if (flushes) await blocks.flush(table)

@@ -18,7 +18,7 @@ export function unlessIncomplete(
   read: LocalStore["read"],
 ): LocalStore["read"] {
   const check = (command: ReadCommand): void => {
-    if (store.damage?.affects(command) === true && command.ignoresMarks !== true)
+    if (store.damage.affects(command) && command.ignoresMarks !== true)
       // A stream takes the offer only if an operator has accepted the loss.
       throw incompleteRefusal(servesIncomplete === true || command.isBulk === true)
   }
@@ -32,7 +32,7 @@ export function unlessIncomplete(
 
 /** Whether this node may read the table on its fast paths, from which no other replica can take over. */
 export function isSoundHere({ store }: Pick<CoordinatorDeps, "store">, { id }: TableSchema): boolean {
-  return store.damage?.isSound(id) !== false
+  return store.damage.isSound(id)
 }
 
 /** Tracks the reads that had to use an incomplete replica. Concurrent statements on the same table share the warning. */

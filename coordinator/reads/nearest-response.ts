@@ -23,7 +23,7 @@ export async function writeNearest(
   nearest: Nearest,
   out: ByteWriter,
 ): Promise<void> {
-  const rows = (await store.nearest?.(table, nearest)) ?? null
+  const rows = await store.nearest(table, nearest)
   if (rows === null) return
   writeDouble(rows.bound, out)
   for (const { similarity, token, key, clustering } of rows.places) {

@@ -93,7 +93,7 @@ class Merger {
 
   /** The lowest end position among the responses that reached a limit, or null if all are complete. */
   #frontier(answers: readonly DecodedResponse[]): ReadPosition | null {
-    let lowest: ReadPosition | null = null
+    let lowest = null as ReadPosition | null
     for (const { partitions } of answers) {
       let live = 0
       for (const partition of partitions) live += partition.live
@@ -109,7 +109,7 @@ class Merger {
 
   /** The frontier within one partition, among the responses that reached the per-partition limit. */
   #partitionFrontier(versions: readonly (ResponsePartition | null)[]): Bound | null {
-    let lowest: Bound | null = null
+    let lowest = null as Bound | null
     if (this.#command.perPartitionLimit === NO_LIMIT) return null
     for (const version of versions) {
       if (version === null || version.live < this.#command.perPartitionLimit) continue
@@ -206,7 +206,7 @@ class Merger {
     const at = versions.map(() => 0)
     const next = versions.map((version) => version?.rows[0] ?? null)
     for (;;) {
-      let lowest: ResponseRow | null = null
+      let lowest = null as ResponseRow | null
       for (const row of next) if (row !== null && (lowest === null || this.#compareRows(row, lowest) < 0)) lowest = row
       if (lowest === null) return
       if (end !== null && !lowest.isStatic && this.#isPast(rowClustering(lowest.bytes), end)) return
@@ -261,7 +261,7 @@ function groupPartitions(answers: readonly DecodedResponse[]): (ResponsePartitio
   const groups: (ResponsePartition | null)[][] = []
   const at = answers.map(() => 0)
   for (;;) {
-    let lowest: ResponsePartition | null = null
+    let lowest = null as ResponsePartition | null
     answers.forEach(({ partitions }, index) => {
       const next = partitions[at[index] as number]
       if (
@@ -271,7 +271,7 @@ function groupPartitions(answers: readonly DecodedResponse[]): (ResponsePartitio
         lowest = next
     })
     if (lowest === null) return groups
-    const { token, key } = lowest as ResponsePartition
+    const { token, key } = lowest
     groups.push(
       answers.map(({ partitions }, index) => {
         const next = partitions[at[index] as number]

@@ -214,7 +214,7 @@ export class ReadExecution {
     }
     const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
     const isSearch = "search" in select
-    const mergedBefore = store.rowsMerged?.(select.table.id) ?? 0
+    const mergedBefore = store.rowsMerged(select.table.id)
     let pagingState: Buffer | null
     try {
       select.start(out)
@@ -229,7 +229,7 @@ export class ReadExecution {
     } finally {
       select.unbind()
     }
-    reply.watch?.examined((store.rowsMerged?.(select.table.id) ?? 0) - mergedBefore)
+    reply.watch?.examined(store.rowsMerged(select.table.id) - mergedBefore)
     reply.endRows(pagingState, select.count)
     this.#latencies.done(select.table.id, isSearch ? OPERATION.scan : OPERATION.read, begunMs, reply.statement)
     return true

@@ -184,6 +184,7 @@ export class ReadRun implements Completion {
       else this.#read(command, select, this)
       this.#isStarting = false
       // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- A read that ends at once sets it.
       if (!this.#isDone || this.select === null) return
       command = select.next()
       if (command === null) break

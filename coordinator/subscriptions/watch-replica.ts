@@ -40,9 +40,8 @@ export class WatchReplica {
   }
 
   #receive({ from, flags, requestId: session, bytes, at }: Message): void {
-    const { router, clock, store } = this.#deps
-    // Without a response, the coordinator polls.
-    if (this.#isStopped || store.listen === undefined) return
+    const { router, clock } = this.#deps
+    if (this.#isStopped) return
     let lease = this.#leases.get(from)
     if ((flags & SESSION_ENDED) !== 0) {
       if (lease?.session === session) this.#release(from)

@@ -16,7 +16,7 @@ type Deps = Pick<CoordinatorDeps, "store" | "clock" | "metadata">
 interface WatchedTable {
   /** Targets by the high half of their token, or under null for the whole table. A collision costs only a read. */
   readonly ids: Map<number | null, SliceIndex>
-  readonly stopListening: (() => void) | undefined
+  readonly stopListening: () => void
 }
 
 export class WatchedData {
@@ -53,7 +53,7 @@ export class WatchedData {
     ids.get(key)?.remove(id)
     if (ids.get(key)?.isEmpty === true) ids.delete(key)
     if (ids.size > 0) return
-    stopListening?.()
+    stopListening()
     this.#tables.delete(target.table)
   }
 
@@ -64,7 +64,7 @@ export class WatchedData {
 
   #listen(id: TableId): WatchedTable {
     const ids: WatchedTable["ids"] = new Map()
-    const stopListening = this.#deps.store.listen?.(id, {
+    const stopListening = this.#deps.store.listen(id, {
       written: (write) => {
         this.#written(id, ids.get(write.tokenHigh), write)
         this.#written(id, ids.get(null), write)

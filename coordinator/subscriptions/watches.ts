@@ -112,7 +112,7 @@ export class Watches {
   }
 
   #create(name: string, table: TableSchema, token: Token | null, slices: Uint8Array | undefined): Target {
-    const { clock, metadata, store } = this.#deps
+    const { clock, metadata } = this.#deps
     do this.#lastId = successor(this.#lastId)
     while (this.#targets.has(this.#lastId))
     const target: Target = {
@@ -128,7 +128,7 @@ export class Watches {
     this.#targets.set(target.id, target)
     this.#targetsByName.set(name, target)
     if (this.#isStopped) return target
-    if (table.kind === "virtual" || store.listen === undefined) this.#polled.add(target.id)
+    if (table.kind === "virtual") this.#polled.add(target.id)
     this.#assign(target, this.#replicasOf(target, metadata.current()))
     this.#background ??= {
       timer: clock.every(WATCH_TICK_MS, () => this.#tick()),
@@ -193,6 +193,7 @@ export class Watches {
     const wasIdle = this.#unannounced.size === 0
     for (const id of ids)
       for (const watch of this.#targets.get(id)?.watches ?? []) if (watch.invalidate()) this.#unannounced.add(watch)
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- The loop adds to the set.
     if (wasIdle && this.#unannounced.size > 0) this.#deps.clock.atTurnEnd(this.#announce)
   }
 

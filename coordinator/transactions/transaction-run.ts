@@ -161,6 +161,7 @@ export class TransactionRun<Result> {
       if (attempt.isOutdated) throw new Restart("the metadata has changed")
       const result = await attempt.run(this.#body)
       this.#checkDeadline()
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
       if (attempt.isOutdated) throw this.#schemaChanged()
       if (this.#transaction.nowSeconds() >= attempt.expirySeconds) throw new Restart("a row has expired")
       this.#transaction.admit(result)

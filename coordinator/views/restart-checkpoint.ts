@@ -118,7 +118,7 @@ export class RestartCheckpoint {
     if (table === null) return null
     const source = sourceOf(schema, table)
     const ids = source === null ? [id] : [id, ...inputDepths(schema, source).keys()]
-    const contents = ids.map((each) => store.contentStamp?.(each) ?? null)
+    const contents = ids.map((each) => store.contentStamp(each))
     if (contents.includes(null)) return null
     return md5(JSON.stringify([contents, ids.map((each) => schema.tableById(each)?.descriptor)])).toString("hex")
   }

@@ -140,7 +140,7 @@ export interface FakePartition {
  * A fake `LocalStore`. Reads come from `partitions`, writes are only appended to `applied`, and log records become
  * durable only when the test calls `sync`.
  */
-export class FakeStore implements LocalStore {
+export class FakeStore implements Partial<LocalStore> {
   readonly partitions = new Map<string, FakePartition>()
   readonly applied: Buffer[] = []
   reads = 0
@@ -230,6 +230,12 @@ export class FakeStore implements LocalStore {
   async obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     if (this.reading !== null) await this.reading
     for (const bytes of this.obligationsBySegment.get(segment) ?? []) visit(Buffer.from(bytes))
+  }
+  skipEntry(): boolean {
+    return false
+  }
+  deferredDeletionCount(): number {
+    return 0
   }
   writeOut(): void {}
   prefetch(): void {}

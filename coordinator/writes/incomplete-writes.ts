@@ -12,9 +12,7 @@ import { incompleteRefusal } from "../requests/failure.ts"
 /** Those of the mutation's tables that are marked at its token. */
 export function markedTablesOf({ store }: CoordinatorDeps, mutation: Buffer): TableId[] {
   const [high, low] = [mutationTokenHigh(mutation), mutationTokenLow(mutation)]
-  return tablesOf(mutation).filter(
-    (id) => store.damage?.rangesOf(id).some((range) => rangeContains(range, high, low)) === true,
-  )
+  return tablesOf(mutation).filter((id) => store.damage.rangesOf(id).some((range) => rangeContains(range, high, low)))
 }
 
 /** Like `LocalStore.apply`, on a store that has marks. */

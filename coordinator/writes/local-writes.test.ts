@@ -25,6 +25,7 @@ function mutationOf(...tables: number[]): Buffer {
 async function aroundSync(overrides: object, write: (local: LocalWrites) => unknown): Promise<string[]> {
   const waiters: ((failure: null) => void)[] = []
   const store = {
+    damage: { tables: new Set() },
     apply: () => POSITION,
     lastPosition: () => POSITION,
     onSynced: (_: unknown, done: (failure: null) => void) => waiters.push(done),

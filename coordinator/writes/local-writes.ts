@@ -69,7 +69,7 @@ export class LocalWrites {
   /** `batches` may be null if this instance never writes to system.batches. */
   constructor(deps: CoordinatorDeps, batches: BatchWatcher | null = null) {
     this.#deps = deps
-    this.#marked = deps.store.damage?.tables ?? new Set()
+    this.#marked = deps.store.damage.tables
     this.#batches = batches
   }
 
@@ -174,7 +174,7 @@ export class LocalWrites {
     if (createdEpoch < snapshot.epoch && source !== "stream") checkSeal(stillValid, createdEpoch, snapshot)
     // Streamed and imported rows are not changes, so CDC does not record them.
     const isCaptured = changes?.isOn === true && source !== "stream" && source !== "import"
-    if (isCaptured) store.checkRoom?.(source)
+    if (isCaptured) store.checkRoom(source)
     const captured = isCaptured ? changes.record(stillValid, wait === "urgent") : undefined
     const applied: MaybePromise<LogPosition> =
       this.#marked.size === 0

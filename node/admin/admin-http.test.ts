@@ -30,7 +30,7 @@ async function serve({ token, tokenPath = null, ...access }: Access, caller = "1
       metrics: () => [],
       machine: {
         address: "127.0.0.1",
-        report: () => ({ hostId: "", endpoint: "", adminPorts: [port], index: 0, members: [] }),
+        report: () => ({ hostId: "", endpoint: "", adminPorts: [port], index: 0, members: [], left: [] }),
       },
       control: async () => ({}),
       operations: {} as OperationParts,

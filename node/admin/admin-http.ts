@@ -140,7 +140,7 @@ function handleRequest(
     case "/ready":
       // The image's health check has no token, and cannot know what `--nodes auto` chose.
       response.setHeader("belvedere-nodes", state.machine.report().adminPorts.length)
-      response.setHeader("belvedere-left", state.machine.report().left?.join() ?? "")
+      response.setHeader("belvedere-left", state.machine.report().left.join())
       return send(response, state.ready() ? 200 : 503, { ready: state.ready() })
     case "/health":
       return send(response, 200, state.health())

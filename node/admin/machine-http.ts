@@ -37,7 +37,7 @@ export async function scrapeMachine(
   { machine: { address, report }, token }: RelayState,
   request: IncomingMessage,
 ): Promise<Iterable<Buffer | string>> {
-  const { adminPorts, left = [] } = report()
+  const { adminPorts, left } = report()
   const ports = adminPorts.filter((_, index) => !left.includes(index))
   return machineMetrics(ports, await Promise.all(ports.map((port) => scrape(address, port, token, request))))
 }
@@ -50,7 +50,7 @@ export function relay(
   response: ServerResponse,
 ): Promise<void> | null {
   const [, number, path] = RELAYED.exec(url.pathname) ?? []
-  const { adminPorts, left = [] } = report()
+  const { adminPorts, left } = report()
   const index = Number(number) - 1
   const port = adminPorts[index]
   if (port === undefined) return null

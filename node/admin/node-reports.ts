@@ -28,8 +28,8 @@ export const NODE_REPORTS: Readonly<Record<string, ReportHandler>> = {
   version: ({ system }) => ({ releaseVersion: system.releaseVersion, belvedereVersion: ownVersion() }),
   info,
   tpstats: ({ system: { activity } }) => ({
-    pools: activity === null ? [] : threadPoolsRows(activity).map(toJsonRow),
-    dropped: activity === null ? [] : droppedMessagesRows(activity).map(toJsonRow),
+    pools: threadPoolsRows(activity).map(toJsonRow),
+    dropped: droppedMessagesRows(activity).map(toJsonRow),
   }),
   clientstats: ({ system }) => ({
     clients: [...system.clients()].map(
@@ -126,13 +126,10 @@ function info(parts: ReportParts): Report {
     dataCenter: node?.dataCenter ?? null,
     rack: node?.rack ?? null,
     unexpectedExceptions: parts.unexpectedExceptions(),
-    caches:
-      system.activity === null
-        ? []
-        : cachesWithHitsRows(system.activity).map((row) => ({
-            ...toJsonRow(row),
-            hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"],
-          })),
+    caches: cachesWithHitsRows(system.activity).map((row) => ({
+      ...toJsonRow(row),
+      hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"],
+    })),
     tokens: node?.tokens ?? [],
     state: node?.state ?? "joining",
   }

@@ -9,7 +9,6 @@ import { unwrappedName } from "../../data/schema/logical-columns.ts"
 import { viewsFedBy } from "../../data/schema/logical-schema.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/ring/murmur3.ts"
 import { partitionKeyOf } from "../../data/ring/partition-key.ts"
-import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import { ailingPeersOf } from "../members/ailing-reports.ts"
 import { type TrafficMetrics, trafficMetrics } from "../metrics/traffic-metrics.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
@@ -78,7 +77,7 @@ export function watchNode({
   const up = [...endpoints.keys()].filter(isAlive)
   const ailing = ailingPeersOf({ metadata, heartbeats })
   const { preparedExecuted, regularExecuted } = executor.stats
-  const links: readonly LinkStats[] = network.linkStats?.() ?? []
+  const links = network.linkStats()
   const cpu = process.cpuUsage()
   return {
     requests: preparedExecuted + regularExecuted,
@@ -89,7 +88,7 @@ export function watchNode({
     residentBytes: process.memoryUsage.rss(),
     uptimeMs: Math.round(process.uptime() * 1000),
     stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
-    incomplete: damage?.own().map(({ message }) => message) ?? [],
+    incomplete: damage.own().map(({ message }) => message),
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: endpointsOf(up),
     ailing: ailing.map(({ endpoint }) => endpoint),

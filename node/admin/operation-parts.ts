@@ -46,7 +46,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       heldTombstones: () => parts.purging.held.report(),
       ailingWarnings: () => ailingPeersOf(parts).map(ailingWarning),
       deadDataWarnings: () => parts.purging.deadData.warnings(),
-      incomplete: () => parts.damage?.all() ?? [],
+      incomplete: () => parts.damage.all(),
       drain: () => drainNode(parts),
       mode: () => modeOf(parts),
     },

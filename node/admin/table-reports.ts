@@ -34,8 +34,8 @@ export const TABLE_REPORTS: Readonly<Record<string, ReportHandler>> = {
     const { activity } = system
     const tables = storedTablesOf([...system.snapshot().schema.keyspaces.values()])
     const of = (operation: Operation): Spread =>
-      spreadOf(tables.flatMap(({ id }) => activity?.requests().of(id)?.[operation] ?? []))
-    const conditional = activity === null ? [] : [activity.requests().conditional]
+      spreadOf(tables.flatMap(({ id }) => activity.requests().of(id)?.[operation] ?? []))
+    const conditional = [activity.requests().conditional]
     return {
       readMicros: of(OPERATION.read),
       writeMicros: of(OPERATION.write),
@@ -150,8 +150,8 @@ interface TableHistograms {
 }
 
 /** Returns a table's local histograms. Range scans count as reads, as they do in Cassandra. */
-function histogramsOf(activity: NodeActivity | null, { id }: TableSchema): TableHistograms {
-  const stats: TableActivityStats | null = activity?.local.of(id) ?? null
+function histogramsOf(activity: NodeActivity, { id }: TableSchema): TableHistograms {
+  const stats: TableActivityStats | null = activity.local.of(id)
   if (stats === null) return NO_HISTOGRAMS
   const { latencies, rows, tombstones, sstables } = stats
   return {

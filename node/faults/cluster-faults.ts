@@ -200,6 +200,7 @@ export class ClusterFaults {
       if (!response.ok) throw new Error(`${node.name}: ${error ?? `HTTP status ${response.status}`}`)
       // Of the errors that `fetch` throws, only a timeout is reported. A node that is not listening yet, or has exited,
       // gets its faults when it next starts listening.
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
     } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused)
       throw new Error(`${node.name} does not respond`)
   }

@@ -5,7 +5,6 @@ import type { DeadDataRow } from "../../coordinator/purging/dead-data.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
-import { pushAll } from "../../data/support/arrays.ts"
 import type { TableSchema } from "../../data/schema/schema.ts"
 import { cachesWithHitsRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
@@ -55,16 +54,12 @@ export function nodeMetrics(parts: MetricsParts): Iterable<string> {
     ...incompleteFamilies(parts),
     ...viewStatusFamilies(system),
     ...transactionFamilies(system),
+    ...requestFamilies(parts, system.activity, tables),
+    ...statementFamilies(system.activity),
+    ...tableFamilies(system, system.activity, tables),
+    ...workFamilies(system.activity),
+    ...viewFamilies(system, system.activity),
   ]
-  if (system.activity !== null) {
-    pushAll(families, [
-      ...requestFamilies(parts, system.activity, tables),
-      ...statementFamilies(system.activity),
-      ...tableFamilies(system, system.activity, tables),
-      ...workFamilies(system.activity),
-      ...viewFamilies(system, system.activity),
-    ])
-  }
   return metricsPieces(families, shared)
 }
 

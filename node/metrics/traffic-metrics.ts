@@ -25,15 +25,15 @@ export interface TrafficMetrics {
 const MAX_BUCKETS = 16 * 32
 
 export function trafficMetrics(system: SystemSource, errors: ReadonlyMap<ErrorCode, number>): TrafficMetrics {
-  const requests = system.activity?.requests()
+  const requests = system.activity.requests()
   const counts = new Float64Array(MAX_BUCKETS)
   const add = (histogram: LatencyHistogram | undefined): number => {
     histogram?.addTo(counts)
     return histogram?.count ?? 0
   }
-  let [reads, writes] = [0, add(requests?.conditional)]
+  let [reads, writes] = [0, add(requests.conditional)]
   for (const { id } of storedTablesOf([...system.snapshot().schema.keyspaces.values()])) {
-    const histograms = requests?.of(id)
+    const histograms = requests.of(id)
     reads += add(histograms?.[OPERATION.read]) + add(histograms?.[OPERATION.scan])
     writes += add(histograms?.[OPERATION.write])
   }

@@ -1,20 +1,17 @@
 // Applies the disk reserve (disk-reserve.ts) to everything that a node allocates through its disk and its worker jobs.
 import type { AppendFile, Disk, WriteFile } from "../../runtime/disk.ts"
-import type { Jobs } from "../../runtime/jobs.ts"
-import type { RealJobs } from "../../runtime/real/real-jobs.ts"
+import type { MonitoredJobs } from "../../runtime/jobs.ts"
 import type { DiskReserve, Writer } from "./disk-reserve.ts"
 
 import type {} from "../../storage/jobs/flush.ts"
-
-type CountedJobs = Jobs & Partial<Pick<RealJobs, "stats">>
 
 /** Matches the small files at the top of the node's and the store's directories, and those that describe other files. */
 const METADATA_PATH = /^\/((data\/)?[^/]+|(checksums|(data\/)?(snapshots|tables\/segments))\/.*)$/
 const CHANGE_LOG_PATH = /\/cdc_raw\/[^/]+$/
 
-export function reservedJobs(jobs: CountedJobs, reserve: DiskReserve): CountedJobs {
+export function reservedJobs(jobs: MonitoredJobs, reserve: DiskReserve): MonitoredJobs {
   return {
-    ...(jobs.stats === undefined ? {} : { stats: jobs.stats.bind(jobs) }),
+    stats: () => jobs.stats(),
     run: (kind, spec, signal) =>
       reserve.attemptJob(kind === "flush" ? "flush" : "data", () => jobs.run(kind, spec, signal)),
     stop: () => jobs.stop(),

@@ -55,7 +55,7 @@ import { droppedMessagesRows, inboundRows, outboundRows } from "./internode-rows
 import { maxPartitionSizeRows, topPartitionsRows } from "./partition-sizes.ts"
 import { distributionRows, latencyRows } from "./latency-rows.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
-import type { NodeActivity, SystemSource } from "./system-source.ts"
+import type { SystemSource } from "./system-source.ts"
 import { TableDefinitions } from "./table-definitions.ts"
 import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-rows.ts"
 import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
@@ -87,40 +87,32 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.statement_totals": statementTotalsRows,
   "system_views.settings": settingsRows,
   "system_views.sstable_tasks": (source) => sstableTasksRows(source, allKeyspaces(source)),
-  "system_views.batch_metrics": (source) => ofActivity(source, batchMetricsRows),
-  "system_views.caches": (source) => ofActivity(source, cachesRows),
+  "system_views.batch_metrics": ({ activity }) => batchMetricsRows(activity),
+  "system_views.caches": ({ activity }) => cachesRows(activity),
   "system_views.coordinator_read_latency": (source) => requestRows(source, OPERATION.read),
   "system_views.coordinator_scan_latency": (source) => requestRows(source, OPERATION.scan),
   "system_views.coordinator_write_latency": (source) => requestRows(source, OPERATION.write),
-  "system_views.cql_metrics": (source) => ofActivity(source, cqlMetricsRows),
-  "system_views.internode_inbound": (source) =>
-    ofActivity(source, (activity) => inboundRows(activity, source.snapshot())),
-  "system_views.internode_outbound": (source) =>
-    ofActivity(source, (activity) => outboundRows(activity, source.snapshot())),
+  "system_views.cql_metrics": ({ activity }) => cqlMetricsRows(activity),
+  "system_views.internode_inbound": (source) => inboundRows(source.activity, source.snapshot()),
+  "system_views.internode_outbound": (source) => outboundRows(source.activity, source.snapshot()),
   "system_views.local_read_latency": (source) => operationRows(source, OPERATION.read),
   "system_views.local_scan_latency": (source) => operationRows(source, OPERATION.scan),
   "system_views.local_write_latency": (source) => operationRows(source, OPERATION.write),
-  "system.top_partitions": (source) =>
-    ofActivity(source, (activity) => topPartitionsRows(activity, source.snapshot().schema)),
-  "system_views.max_partition_size": (source) =>
-    ofActivity(source, (activity) => maxPartitionSizeRows(activity, source.snapshot().schema)),
-  "system_views.max_sstable_duration": (source) =>
-    ofActivity(source, (activity) => maxSSTableDurationRows(activity, allKeyspaces(source))),
-  "system_views.max_sstable_size": (source) =>
-    ofActivity(source, (activity) => maxSSTableSizeRows(activity, allKeyspaces(source))),
-  "system_views.dropped_messages": (source) => ofActivity(source, droppedMessagesRows),
-  "system_views.pending_hints": (source) => ofActivity(source, (activity) => pendingHintsRows(activity, source)),
-  "system_views.refused_hints": (source) => ofActivity(source, (activity) => refusedHintsRows(activity, source)),
+  "system.top_partitions": (source) => topPartitionsRows(source.activity, source.snapshot().schema),
+  "system_views.max_partition_size": (source) => maxPartitionSizeRows(source.activity, source.snapshot().schema),
+  "system_views.max_sstable_duration": (source) => maxSSTableDurationRows(source.activity, allKeyspaces(source)),
+  "system_views.max_sstable_size": (source) => maxSSTableSizeRows(source.activity, allKeyspaces(source)),
+  "system_views.dropped_messages": ({ activity }) => droppedMessagesRows(activity),
+  "system_views.pending_hints": (source) => pendingHintsRows(source.activity, source),
+  "system_views.refused_hints": (source) => refusedHintsRows(source.activity, source),
   "system_views.rows_per_read": (source) =>
-    ofActivity(source, ({ local }) => distributionRows((table) => local.of(table)?.rows ?? null, allKeyspaces(source))),
-  "system_views.slow_queries": (source) => ofActivity(source, (activity) => slowQueriesRows(activity, source)),
-  "system_views.snapshots": (source) => ofActivity(source, snapshotsRows),
-  "system_views.thread_pools": (source) => ofActivity(source, threadPoolsRows),
+    distributionRows((table) => source.activity.local.of(table)?.rows ?? null, allKeyspaces(source)),
+  "system_views.slow_queries": (source) => slowQueriesRows(source.activity, source),
+  "system_views.snapshots": ({ activity }) => snapshotsRows(activity),
+  "system_views.thread_pools": ({ activity }) => threadPoolsRows(activity),
   "system_views.tombstones_per_read": (source) =>
-    ofActivity(source, ({ local }) =>
-      distributionRows((table) => local.of(table)?.tombstones ?? null, allKeyspaces(source)),
-    ),
-  "system_views.view_updates": (source) => ofActivity(source, (activity) => viewUpdatesRows(activity, source)),
+    distributionRows((table) => source.activity.local.of(table)?.tombstones ?? null, allKeyspaces(source)),
+  "system_views.view_updates": (source) => viewUpdatesRows(source.activity, source),
   "system.IndexInfo": builtIndexesRows,
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
 }
@@ -159,20 +151,12 @@ const TABLE_ROWS: Readonly<Record<string, TableRows>> = {
   "system_virtual_schema.columns": columnsRows,
 }
 
-function ofActivity({ activity }: SystemSource, rows: (activity: NodeActivity) => SystemRow[]): SystemRow[] {
-  return activity === null ? [] : rows(activity)
-}
-
 function requestRows(source: SystemSource, operation: Operation): SystemRow[] {
-  return ofActivity(source, ({ requests }) =>
-    latencyRows((table) => requests().of(table), operation, allKeyspaces(source)),
-  )
+  return latencyRows((table) => source.activity.requests().of(table), operation, allKeyspaces(source))
 }
 
 function operationRows(source: SystemSource, operation: Operation): SystemRow[] {
-  return ofActivity(source, ({ local }) =>
-    latencyRows((table) => local.of(table)?.latencies ?? null, operation, allKeyspaces(source)),
-  )
+  return latencyRows((table) => source.activity.local.of(table)?.latencies ?? null, operation, allKeyspaces(source))
 }
 
 /** Creates every virtual table of `systemKeyspaces()`, keyed by table id. */
@@ -188,8 +172,7 @@ export function createVirtualTables(source: SystemSource): ReadonlyMap<TableId, 
 
 function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const name = `${schema.keyspace}.${schema.name}`
-  if (ESTIMATE_TABLES.has(name) && source.estimator !== undefined)
-    return new EstimateTable(schema, source, source.estimator)
+  if (ESTIMATE_TABLES.has(name)) return new EstimateTable(schema, source, source.estimator)
   const tableRows = TABLE_ROWS[name]
   if (tableRows !== undefined) {
     const isVirtual = schema.keyspace === "system_virtual_schema"

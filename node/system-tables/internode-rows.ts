@@ -6,7 +6,7 @@
 // which a connection was throttled is not measured, so `throttled_nanos` is null.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { REQUEST_NAMES } from "../../coordinator/requests/messages.ts"
-import type { LinkStats } from "../../runtime/real/ws-network.ts"
+import type { LinkStats } from "../../runtime/link-stats.ts"
 import type { NodeActivity } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 

@@ -1,6 +1,6 @@
 // Rows of the system_views tables that show statistics on storage, statements, hints and views.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema/schema.ts"
-import type { PoolStats } from "../../runtime/real/real-jobs.ts"
+import type { PoolStats } from "../../runtime/jobs.ts"
 import { type CacheUsage, MEMORY_USES } from "./memory-uses.ts"
 import type { NodeActivity, SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"

@@ -16,8 +16,8 @@ import type { RunningCompaction, TableStats } from "../../data/store/local-store
 import type { TableId } from "../../data/schema/schema.ts"
 import type { Encryption } from "../../runtime/byte-listener.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import type { RealJobs } from "../../runtime/real/real-jobs.ts"
-import type { WsNetwork } from "../../runtime/real/ws-network.ts"
+import type { MonitoredJobs } from "../../runtime/jobs.ts"
+import type { NodeNetwork } from "../../runtime/network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
@@ -42,9 +42,9 @@ export interface NodeActivity {
     StoreOperations,
     "listSnapshots" | "trueSize" | "snapshotBytes" | "cacheStats" | "sstableStats"
   >
-  readonly jobs: Pick<RealJobs, "stats">
+  readonly jobs: Pick<MonitoredJobs, "stats">
   readonly hints: Pick<Hints, "pendingFiles" | "pendingBytes" | "refused">
-  readonly network: Pick<WsNetwork, "linkStats">
+  readonly network: Pick<NodeNetwork, "linkStats">
   readonly views: Pick<ViewManager, "pendingByView">
   readonly totals: Pick<NodeTotals, "bytes">
   readonly waiting: Pick<WaitingRequests, "droppedByVerb" | "droppedOf">
@@ -77,8 +77,7 @@ export interface SystemSource {
   /** Returns the current settings as name-value pairs. */
   settings(): Iterable<readonly [string, string]>
   stats(table: TableId): TableStats
-  /** If absent, the tables of size estimates are empty. */
-  readonly estimator?: SizeEstimator | undefined
+  readonly estimator: SizeEstimator
   /** Returns the log of recent statements. Absent if the node keeps none. */
   activityLog?(): StatementExecutor["activity"]
   /** Returns the running statements, and the totals of all statements. */
@@ -93,6 +92,5 @@ export interface SystemSource {
   damage?(): readonly IncompleteReplica[]
   /** Gathers the long operations of the whole cluster. */
   operations?(): Promise<SystemRow[]>
-  /** Null in simulations, where nodes have no sockets or threads. The tables that depend on it are then empty. */
-  readonly activity: NodeActivity | null
+  readonly activity: NodeActivity
 }

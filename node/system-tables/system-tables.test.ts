@@ -13,6 +13,7 @@ import { FULL_RANGE } from "../../data/ring/token.ts"
 import { decodeValue } from "../../data/types/type-operations.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { historyMutation } from "./compaction-history.ts"
 import { createVirtualTables } from "./create-virtual-tables.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
@@ -36,6 +37,8 @@ function node(number: number, over: Partial<NodeDescriptor> = {}): NodeDescripto
   }
 }
 
+const { activity, estimator } = (await SimulatedCluster.start({ seed: 1, nodes: 1 })).node(1).parts.system
+
 function source(nodes: readonly NodeDescriptor[], over: Partial<SystemSource> = {}): SystemSource {
   const snapshot = buildSnapshot({ ...emptyState("Test Cluster"), nodes }, systemKeyspaces(), null)
   return {
@@ -49,14 +52,17 @@ function source(nodes: readonly NodeDescriptor[], over: Partial<SystemSource> = 
     stats: () => ({
       memtableRows: 0,
       memtableBytes: 0,
+      memtableUsedBytes: 0,
       memtablePartitions: 0,
       flushing: 0,
       sstables: 0,
       sstablesBehind: 0,
       diskBytes: 0,
+      diskRows: 0,
     }),
     compactions: () => [],
-    activity: null,
+    activity,
+    estimator,
     ...over,
   }
 }

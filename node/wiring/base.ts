@@ -11,7 +11,6 @@ import type { SyncPolicy } from "../support/sync-policy.ts"
 import type { Log } from "../support/log.ts"
 import type { NodePorts } from "../ports.ts"
 import type { DiskReserve } from "../support/disk-reserve.ts"
-import type { NodeActivity } from "../system-tables/system-source.ts"
 
 /** The parts that exist before the node has any cluster metadata. */
 export interface Base {
@@ -26,7 +25,7 @@ export interface Base {
   readonly identity: Identity
   readonly secret: NodeSecret
   readonly dialectAgreement: DialectAgreement
-  readonly network: NodeNetwork & Partial<NodeActivity["network"]>
+  readonly network: NodeNetwork
   readonly startedMicros: number
   readonly bugs: BugLog
   readonly sizes: InternalSizes

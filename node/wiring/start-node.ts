@@ -77,7 +77,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   })
   hints.start(coordinator.deliverHint)
   mover.start()
-  parts.damage?.start()
+  parts.damage.start()
   scrubber.start()
   parts.dirtyWork.start()
   parts.stages.start(parts.viewCheckpoint.restore())

@@ -37,7 +37,7 @@ async function runDrain(parts: NodeParts): Promise<void> {
   await parts.ports.listener.stop()
   // Until then, peers may choose this node for a batch log or as a counter leader, where a refusal fails the request.
   await parts.heartbeats.withdraw()
-  await (parts.store.drain?.() ?? parts.store.flush())
+  await parts.store.drain()
   parts.log.info("DRAINED")
 }
 
@@ -71,7 +71,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.ticker.stop()
   parts.staleDataWatch?.stop()
   parts.mover.stop()
-  parts.damage?.stop()
+  parts.damage.stop()
   parts.scrubber.stop()
   parts.dirtyWork.stop()
   parts.bucketCloser.stop()
@@ -108,6 +108,6 @@ export async function stopNode(parts: NodeParts): Promise<void> {
 async function drainStore({ ports, store, failures, drain }: NodeParts): Promise<string | null> {
   if (drain === "done") return null
   if (failures.stoppedBy !== null) return failures.stoppedBy
-  const drained = (store.drain?.("closing") ?? store.flush()).then(() => null, String)
+  const drained = store.drain("closing").then(() => null, String)
   return resultWithin(ports.clock, FLUSH_TIMEOUT_MS, drained, `it took more than ${FLUSH_TIMEOUT_MS / 1000} s`)
 }

@@ -101,13 +101,13 @@ function wireReports(
   const held = new HeldTombstones({
     ...common,
     policy,
-    heldBytes: (table) => store().operations?.heldBytes(table) ?? 0,
+    heldBytes: (table) => store().operations.heldBytes(table),
     warn: (line) => log.warn(line),
   })
   const deadData = new DeadData({
     ...common,
     held,
-    deadBytes: (table) => store().operations?.deadBytes(table) ?? [],
+    deadBytes: (table) => store().operations.deadBytes(table),
     diskBytes: (table) => store().stats(table).diskBytes,
     warn: (line) => log.warn(line),
   })

@@ -186,7 +186,7 @@ export function wireProtocol(
     // A client that is refused after half the timeout can still try another node.
     maxWaitMs: () => Math.max(parts.coordinator.timeouts.readMs, parts.coordinator.timeouts.writeMs) / 2,
     beforeWrite: () => store.writeOut(),
-    hasUnwritten: () => store.hasUnwritten?.() === true,
+    hasUnwritten: () => store.hasUnwritten(),
     reportBug: bugs.report,
     cqlVersion: cqlVersionOf(dialectNamed(config.dialect)),
     authenticator: logins,

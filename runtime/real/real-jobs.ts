@@ -14,7 +14,7 @@ import { getCompileCacheDir } from "node:module"
 import { dirname } from "node:path"
 import { Worker } from "node:worker_threads"
 import { DiskError } from "../disk.ts"
-import type { JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
+import type { JobKind, JobResults, JobSpecs, JobStats, MonitoredJobs, PoolStats } from "../jobs.ts"
 import { AssertionError, assert } from "../pure.ts"
 import type { JobResponse, JobFailure, JobRequest, JobWorkerData } from "./job-worker.ts"
 
@@ -51,7 +51,7 @@ export interface RealJobsOptions {
   readonly background?: { readonly kinds: readonly string[]; readonly workerCount: number }
 }
 
-export class RealJobs implements Jobs {
+export class RealJobs implements MonitoredJobs {
   readonly #modules: Readonly<Record<string, URL>>
   readonly #foreground: JobPool
   readonly #background: JobPool | null
@@ -75,8 +75,7 @@ export class RealJobs implements Jobs {
     return pool.run(kind, spec, signal) as Promise<JobResults[K]>
   }
 
-  /** Returns the statistics of both pools, for monitoring. */
-  stats(): { readonly foreground: PoolStats; readonly background: PoolStats | null } {
+  stats(): JobStats {
     return { foreground: this.#foreground.stats, background: this.#background?.stats ?? null }
   }
 
@@ -85,15 +84,6 @@ export class RealJobs implements Jobs {
     this.#isStopped = true
     await Promise.all([this.#foreground.stop(), this.#background?.stop()])
   }
-}
-
-export interface PoolStats {
-  readonly active: number
-  /** The maximum number of active jobs. */
-  readonly limit: number
-  readonly pending: number
-  /** Jobs finished since the process started, including failed ones but not those whose thread died. */
-  readonly completed: number
 }
 
 /** A pool of workers with a FIFO queue of jobs. */

@@ -4,7 +4,7 @@
 // cannot reach state that it was not given.
 import type { Clock } from "../clock.ts"
 import type { Disk } from "../disk.ts"
-import type { JobBody, JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
+import type { JobBody, JobKind, JobResults, JobSpecs, JobStats, MonitoredJobs } from "../jobs.ts"
 import { assert } from "../pure.ts"
 import type { Random } from "../random.ts"
 
@@ -23,9 +23,10 @@ export interface SimulatedJobsOptions {
   readonly delayMs?: readonly [number, number]
 }
 
-export class SimulatedJobs implements Jobs {
+export class SimulatedJobs implements MonitoredJobs {
   readonly #options: SimulatedJobsOptions
   readonly #running = new Set<{ readonly controller: AbortController; readonly ended: Promise<unknown> }>()
+  #completed = 0
   #isStopped = false
 
   constructor(options: SimulatedJobsOptions) {
@@ -47,7 +48,17 @@ export class SimulatedJobs implements Jobs {
       return await result
     } finally {
       this.#running.delete(job)
+      this.#completed++
       signal.removeEventListener("abort", onAbort)
+    }
+  }
+
+  /** Jobs never queue, so the one pool is as large as the jobs that run in it. */
+  stats(): JobStats {
+    const active = this.#running.size
+    return {
+      foreground: { active, limit: Math.max(active, 1), pending: 0, completed: this.#completed },
+      background: null,
     }
   }
 

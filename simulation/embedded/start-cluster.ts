@@ -116,6 +116,7 @@ export async function startCluster({
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
     throw new RangeError("nodes: expected a whole number from 1 to 50")
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- JavaScript may pass anything.
   if (viewSemantics !== "sql") throw new RangeError(`viewSemantics: ${ONLY_SQL_VIEWS}`)
   const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name })
   try {

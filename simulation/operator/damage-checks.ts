@@ -55,7 +55,7 @@ export async function checkMarksAreHonoured(operator: Operator, damaged: Machine
   if (!fleet.serving.includes(damaged) || operator.supervisor.unfinished !== null) return
   const { self, config, store } = fleet.partsOf(damaged)
   const isMarked = ({ table, k }: RowModel): boolean =>
-    isKeyIn(store.damage?.rangesOf(fleet.snapshot.schema.table("ks", table)?.id ?? -1) ?? [], k) &&
+    isKeyIn(store.damage.rangesOf(fleet.snapshot.schema.table("ks", table)?.id ?? -1), k) &&
     placementOf(fleet.snapshot, k).read.includes(self)
   for (const row of shuffled(random, model.rows.filter(isMarked)).slice(0, 4)) {
     const coordinators = operator.healthy

@@ -47,9 +47,10 @@ export class DamageRoutine {
     const { fleet } = this.#world
     for (const machine of fleet.serving.filter(({ isCutOff }) => !isCutOff)) {
       const damage = this.#damaged.get(machine)
-      const [mark] = (fleet.partsOf(machine).damage?.own() ?? []).filter(
-        ({ cause }) => damage?.isIgnored !== true || cause === "gained",
-      )
+      const [mark] = fleet
+        .partsOf(machine)
+        .damage.own()
+        .filter(({ cause }) => damage?.isIgnored !== true || cause === "gained")
       if (damage?.isIgnored === false) return `${machine.name} does not heal: ${damage.lastRefusal ?? mark?.message}`
       if (mark !== undefined) return mark.message
     }
@@ -75,7 +76,7 @@ export class DamageRoutine {
     const { fleet, model, nowMs } = this.#world
     for (const [machine, damage] of this.#damaged) {
       damage.isTolerable &&= this.#isTolerable()
-      const isHealed = damage.isVerified && damage.notBeforeMs !== Infinity && machine.store?.damage?.tables.size === 0
+      const isHealed = damage.isVerified && damage.notBeforeMs !== Infinity && machine.store?.damage.tables.size === 0
       if (isHealed || machine.hostId !== damage.hostId || !fleet.machines.includes(machine)) {
         this.#damaged.delete(machine)
         model.damagedCopies.delete(damage.hostId)
@@ -89,7 +90,7 @@ export class DamageRoutine {
   acceptDoubt(): void {
     const { fleet, model } = this.#world
     for (const machine of fleet.serving) {
-      const marks = fleet.partsOf(machine).damage?.own() ?? []
+      const marks = fleet.partsOf(machine).damage.own()
       if (!marks.some(({ cause }) => cause === "doubt") || !model.hasLostQuorum) continue
       this.#world.note(`  refill ${machine.name} --accept-loss, for transactions in doubt`)
       void fleet.control(machine, "refill", { "accept-loss": "true" })
@@ -157,7 +158,7 @@ export class DamageRoutine {
         row.table === "locks" ? snapshot.schema.table("system", "paxos") : null,
       ]
       for (const table of tables) {
-        if (table === null || !isKeyIn(machine.store?.damage?.rangesOf(table.id) ?? [], row.k)) continue
+        if (table === null || !isKeyIn(machine.store?.damage.rangesOf(table.id) ?? [], row.k)) continue
         const incomplete = snapshot.damage.of(table, "ks").filter(({ ranges }) => isKeyIn(ranges, row.k))
         const sources = placementOf(snapshot, row.k).read.filter((node) => {
           const hostId = snapshot.nodes.get(node)?.hostId ?? ""

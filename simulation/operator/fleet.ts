@@ -177,6 +177,7 @@ export class Fleet {
         if (machine.clock === clock) {
           machine.options = {}
           this.partsOf(machine).metadata.subscribe((snapshot) => this.#events.applied(snapshot))
+          // oxlint-disable-next-line typescript/no-unnecessary-condition -- The machine may have stopped since.
         } else if (machine.clock === null) this.cluster.kill(machine.id)
       },
       (error: unknown) => {

@@ -45,7 +45,7 @@ async function backUp(operator: Operator, tag: string): Promise<Request[]> {
   world.note(`take the ${tag} backup`)
   await Promise.all(fleet.machines.map((machine) => fleet.operate(machine, "snapshot", { tag, keyspace: "ks" })))
   const parts = fleet.machines.flatMap(({ name, store }) =>
-    (store?.operations?.listSnapshots() ?? [])
+    (store?.operations.listSnapshots() ?? [])
       .filter((info) => info.name === tag)
       .map((info) => ({ info, folder: `${name}/data/snapshots/${tag}/${info.table.id}` })),
   )

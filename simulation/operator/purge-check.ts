@@ -60,7 +60,7 @@ export class PurgeCheck {
       const started = new Map<string, { readonly table: TableSchema; readonly before: Promise<Contents | null> }>()
       const purging = (table: TableSchema, beforeSeconds: number): void => {
         parts.events.purging?.(table, beforeSeconds)
-        if (machine.store?.damage?.tables.has(table.id) === true)
+        if (machine.store?.damage.tables.has(table.id) === true)
           this.#world.fail(`${machine.name} purges ${table.keyspace}.${table.name} although its replica is incomplete`)
         if (table.keyspace === "ks" && table.options.gcGraceSeconds > 0 && hasIntKey(table))
           started.set(table.name, { table, before: this.#read(machine, table) })

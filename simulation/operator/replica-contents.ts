@@ -18,7 +18,7 @@ export interface Contents {
 export async function readContents(fleet: Fleet, machine: Machine, command: ReadCommand): Promise<Contents | null> {
   const { store } = machine
   if (store === null) return null
-  const markedNow = (): readonly TokenRange[] => store.damage?.rangesOf(command.table.id) ?? []
+  const markedNow = (): readonly TokenRange[] => store.damage.rangesOf(command.table.id)
   const [writer, markedBefore] = [new ResponseWriter(), markedNow()]
   try {
     const reading = Promise.resolve(store.read({ ...command, ignoresMarks: true }, writer)).then(() => true)

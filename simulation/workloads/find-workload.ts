@@ -44,6 +44,7 @@ export async function findWorkload(name: string): Promise<() => Workload> {
     throw new Error(`unknown workload ${name}; use one of ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
   const { workload } = (await import(pathToFileURL(resolve(name)).href)) as { workload?: () => UserWorkload }
   if (typeof workload !== "function") throw new Error(`${name} does not export a function \`workload\``)
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- The module may return anything.
   const { schema, step, check, clients = 1 }: Partial<UserWorkload> = workload() ?? {}
   if (
     !Array.isArray(schema) ||

@@ -25,7 +25,6 @@ import {
 } from "../../../data/views/view-groups.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
-import { FAILURE, Refusal } from "../../requests/failure.ts"
 import { type EntryRange, sendSpans, entryRangeOf } from "./aggregate-messages.ts"
 import { GroupBlocks } from "./group-blocks.ts"
 import { GroupPageWalk, type PageWalkParts } from "./group-page-walk.ts"
@@ -92,7 +91,6 @@ export class AggregateCache {
       store: { entries },
       router,
     } = this.#deps
-    if (entries === undefined) throw new Refusal(FAILURE.unknown)
     const view = this.#viewOf(command.table)
     if (level === SCAN_LEVEL) return this.#readPage(entries, view, command, sink)
     const { spans, counted } = this.#walkSpans(entries, view, entryRangeOf(command), level, command.nowSeconds)
@@ -104,7 +102,6 @@ export class AggregateCache {
   /** Returns a copy of the aggregate of the command's group, or null if it fails or takes more than one request. */
   wholeGroup(command: ReadCommand): PartialAggregate | null {
     const { entries } = this.#deps.store
-    if (entries === undefined) return null
     const view = this.#viewOf(command.table)
     const { spans, counted } = this.#walkSpans(entries, view, entryRangeOf(command), GROUP_LEVEL, command.nowSeconds)
     this.entriesCounted += counted
@@ -114,7 +111,7 @@ export class AggregateCache {
 
   /** Whether groups may be cached before any read needs them. */
   get hasSpareRoom(): boolean {
-    return this.#deps.store.entries !== undefined && Math.max(this.bytes, this.blocks.bytes) < this.#sizes.maxBytes / 2
+    return Math.max(this.bytes, this.blocks.bytes) < this.#sizes.maxBytes / 2
   }
 
   /** Caches and returns one page of groups. REQUIRES: `hasSpareRoom`. */
@@ -238,7 +235,7 @@ export class AggregateCache {
       checked: table,
       recountAtMs: null,
     }
-    this.#deps.store.entries?.observe(table.id, {
+    this.#deps.store.entries.observe(table.id, {
       changing: (key, clustering) => this.#changing(view, key, clustering),
       purged: () => this.#dropExpired(view),
       replaced: (ranges) => this.#forgetRanges(view, ranges),

@@ -42,7 +42,7 @@ export class ExpiryWatch implements SourceWatch {
   readonly #found: FoundExpiries
   readonly #task: ScheduledTask
   readonly #sources: readonly TableSchema[]
-  readonly #listeners: ((() => void) | undefined)[] = []
+  readonly #listeners: (() => void)[] = []
   /** The `usualAgeSeconds` under which rows have been examined, or null before the start. */
   #usualSeconds: number | null = null
   /** What the next run reads: ring buckets of all sources, and single rows. */
@@ -101,7 +101,7 @@ export class ExpiryWatch implements SourceWatch {
 
   stop(): void {
     this.halt()
-    for (const remove of this.#listeners) remove?.()
+    for (const remove of this.#listeners) remove()
   }
 
   #listen(source: TableSchema): void {
@@ -112,7 +112,7 @@ export class ExpiryWatch implements SourceWatch {
       if (needsRow) this.#queueRow(source, write, bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at)))
       else if (this.#found.note(source, write, bytes, at, this.#usualSeconds as number)) this.#queue()
     }
-    const remove = this.#deps.store.listen?.(source.id, {
+    const remove = this.#deps.store.listen(source.id, {
       written: (write) => write.visitRows(visit),
       anythingChanged: (within = WHOLE_RING, isAffected = () => true) => {
         for (const range of unionOf(within).filter(isAffected)) this.#queue(bucketsTouching(range))

@@ -11,7 +11,7 @@ export async function recountStep(
   replica: string,
   { counts, shouldRepair, onPageDone }: WalkParams,
 ): Promise<boolean> {
-  let isInterrupted = false
+  let isInterrupted = false as boolean
   const afterStep: AfterStep = async (rows, reached) => {
     counts.checked += rows
     isInterrupted = !(await onPageDone(reached, rows))

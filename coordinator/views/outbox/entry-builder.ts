@@ -200,7 +200,6 @@ class DirectRowReader implements DirectRead, DirectSink {
    * the read, or if the row contains only deletions.
    */
   read(store: LocalStore, base: TableSchema, obligation: Buffer): Buffer | null {
-    if (store.readDirect === undefined) return null
     this.#isFound = false
     this.table = base
     this.key = obligation.subarray(keyStart, keyEndOf(obligation))
@@ -210,6 +209,7 @@ class DirectRowReader implements DirectRead, DirectSink {
     const clustering =
       base.clustering.length === 0 ? NO_BYTES : obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
     this.slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- The read sets it.
     return store.readDirect(this, this) && this.#isFound ? this.#bytes : null
   }
 

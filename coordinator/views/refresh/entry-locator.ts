@@ -163,7 +163,7 @@ export class EntryLocator {
   #keysOf(snapshot: Snapshot, base: TableSchema, view: TableSchema): EntryKeyScan {
     const { self, store, stepEntries, entries } = this.#options
     const isHeld = (entryKey: EntryKey): boolean => entries.isHeld(entryKey)
-    const version = `${view.id} ${snapshot.ringEpoch} ${entries.heldOf(view.id)} ${store().scrub?.changes(view.id)}`
+    const version = `${view.id} ${snapshot.ringEpoch} ${entries.heldOf(view.id)} ${store().scrub.changes(view.id)}`
     if (this.#latestKeys?.mayJoin(version) === true) return this.#latestKeys
     const ranges = replicatedRanges(snapshot, view.keyspace, self)
     const cursors = ranges.map((range) => store().cursor(view.id, range))

@@ -338,9 +338,7 @@ export class EntryScrub {
   }
 
   get #scrub(): ScrubStore {
-    const { scrub } = this.#options.store()
-    assert(scrub !== undefined, "the store supports view scrubs")
-    return scrub
+    return this.#options.store().scrub
   }
 }
 

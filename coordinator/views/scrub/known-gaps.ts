@@ -33,7 +33,7 @@ export class KnownGaps {
   }
 
   hasLostFiles(view: TableId): boolean {
-    return this.#store().damage?.tables.has(view) === true
+    return this.#store().damage.tables.has(view)
   }
 
   /**
@@ -42,29 +42,31 @@ export class KnownGaps {
    */
   async claim(base: TableSchema, view: TableId): Promise<Claim> {
     const { scrub, damage } = this.#store()
-    if (this.hasLostFiles(view)) await damage?.settle(view)
+    if (this.hasLostFiles(view)) await damage.settle(view)
     const markLate = (): Promise<unknown> => {
       const buckets = this.#lateIn(base.id)
       return Promise.all(buckets === 0n ? [] : base.immediateViews.map(({ id }) => this.#dirty.suspect(id, buckets)))
     }
-    const late = scrub?.lateRanges(base.id) ?? []
+    const late = scrub.lateRanges(base.id)
     await markLate()
     // The store may forget the ranges in `late` only now that their marks are durable. Mark again to include the late
     // writes that arrived during the wait.
     const saves = [markLate()]
-    for (const range of late) scrub?.forgetLate(base.id, range)
+    for (const range of late) scrub.forgetLate(base.id, range)
     if (this.hasLostFiles(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
-    const version = damage?.versionOf(view)
+    const version = damage.versionOf(view)
     const claim = this.#dirty.claim(view)
     await Promise.all(saves)
     const scrubbed = async (): Promise<void> => {
-      if (this.hasLostFiles(view) && damage?.versionOf(view) === version) await damage?.clear(view, WHOLE_RING)
+      if (this.hasLostFiles(view) && damage.versionOf(view) === version) await damage.clear(view, WHOLE_RING)
       await claim.scrubbed()
     }
     return { ...claim, scrubbed }
   }
 
   #lateIn(base: TableId): Buckets {
-    return (this.#store().scrub?.lateRanges(base) ?? []).reduce((all, range) => all | bucketsTouching(range), 0n)
+    return this.#store()
+      .scrub.lateRanges(base)
+      .reduce((all, range) => all | bucketsTouching(range), 0n)
   }
 }

@@ -504,19 +504,18 @@ function* inMessages(entries: readonly Buffer[], maxBytes: number): Generator<Bu
 
 /** Decodes the entry in a mutation. Returns null if this node does not know its view. */
 function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null): SentEntry | null {
-  let view: TableSchema | null = null
-  let entry: Row | null = null
+  let view = null as TableSchema | null
+  let entry = null as Row | null
   visitMutation(new ByteReader(mutation), {
     update: (table) => void (view = tableOf(table)),
     item: (bytes, from) => void (entry = decodeRow(new ByteReader(bytes, from))),
   })
   if (view === null || entry === null) return null
-  const row = entry as Row
   return {
     view,
     key: Buffer.from(mutationKey(mutation)),
-    clustering: Buffer.from(row.clustering),
-    entry: row,
+    clustering: Buffer.from(entry.clustering),
+    entry,
     mutation,
   }
 }

@@ -166,14 +166,14 @@ export class Scrubber {
     messages.answer(SCRUB_REQUEST.sync, async () => {
       // A sync request means that a scrub suspects an entry. If its row keeps changing, only a write that sends the
       // whole entry can repair it, so make the next write to each large row do that (outbox/partial-entries.ts).
-      store().scrub?.deriveInFull()
+      store().scrub.deriveInFull()
       await allDurable(store())
       return Buffer.alloc(0)
     })
   }
 
   start(): void {
-    if (this.#options.store().scrub !== undefined) this.#task.runAfter(FIRST_POLL_MS)
+    this.#task.runAfter(FIRST_POLL_MS)
   }
   stop(): void {
     this.#task.stop()
@@ -306,7 +306,7 @@ export class Scrubber {
   /** Returns a counter that increases when the table or its views are written, or when a node comes back. */
   #changes(base: TableSchema): number {
     const { scrub } = this.#options.store()
-    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#nodeUpCount)
+    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + scrub.changes(id), this.#nodeUpCount)
   }
 
   #record(base: TableSchema): ScrubRecord {

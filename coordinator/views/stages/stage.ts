@@ -82,7 +82,7 @@ export class Stage implements StageParts {
   readonly #expiries: ExpiryTimers
   readonly #batches: ScheduledTask
   readonly #scans: ScheduledTask
-  readonly #listeners: ((() => void) | undefined)[] = []
+  readonly #listeners: (() => void)[] = []
   readonly #waiters = new Set<() => void>()
   readonly #failureLog: FailureLog
   readonly #pressure: StagePressure
@@ -192,6 +192,7 @@ export class Stage implements StageParts {
     const failed = await new StageScan(this, { number: Infinity, build: null, isComplete: () => true }).run(
       this.#pending,
     )
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
     if (!this.pages.isStopped && this.isComplete) this.#unscanned = failed
   }
 
@@ -293,11 +294,11 @@ export class Stage implements StageParts {
   stop(): void {
     this.halt()
     this.pages.fill?.watch.stop()
-    for (const remove of this.#listeners) remove?.()
+    for (const remove of this.#listeners) remove()
   }
 
   #listen(table: TableId, written: (write: PartitionWrite) => void): void {
-    const remove = this.deps.store.listen?.(table, {
+    const remove = this.deps.store.listen(table, {
       written,
       anythingChanged: (within, isAffected = () => true) =>
         within === undefined
@@ -398,6 +399,7 @@ export class Stage implements StageParts {
     )
     for (let ms = 0; ms < DELIVERY_MS && !pages.isStopped && isSending(); ms += BATCH_INTERVAL_MS)
       await clock.sleep(BATCH_INTERVAL_MS)
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
     while (!pages.isStopped && this.#build !== null) {
       await this.#scan.attempt(async () => {
         await metadata.propose({ kind: "viewBuild", view, node: self, status: "SUCCESS" })

@@ -235,7 +235,7 @@ export class Stages {
     const { clock, store, backlog } = this.#deps
     // A user's table may have purged any timestamp. A replica that still has such a tombstone marks its group.
     const isFilled = this.#deps.metadata.current().fills[result] !== undefined
-    const purgedUpTo = isFilled ? 0 : Number(store.scrub?.purgedUpTo(result) ?? 0)
+    const purgedUpTo = isFilled ? 0 : Number(store.scrub.purgedUpTo(result) ?? 0)
     return {
       nowMicros: clock.nowMicros(),
       purgedUpTo,

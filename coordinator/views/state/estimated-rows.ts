@@ -10,11 +10,9 @@ export function estimatedRows(
   { id, keyspace }: TableSchema,
   self: NodeId,
   snapshot: Snapshot,
-  store: Pick<LocalStore, "stats" | "rows">,
+  store: Pick<LocalStore, "stats">,
 ): number {
-  const { memtableRows, diskRows = 0 } = store.stats(id)
+  const { memtableRows, diskRows } = store.stats(id)
   const owned = snapshot.ranges(keyspace).filter(({ placement }) => placement.read.includes(self))
-  return owned.length === 0 || store.rows === undefined
-    ? 0
-    : (memtableRows + diskRows) / ringFraction(owned.flatMap(unwrapPlaced))
+  return owned.length === 0 ? 0 : (memtableRows + diskRows) / ringFraction(owned.flatMap(unwrapPlaced))
 }

@@ -18,7 +18,7 @@ export function viewSizes({ keyspaces }: Schema, store: LocalStore): Record<Tabl
 }
 
 export function localSize(store: Pick<LocalStore, "stats">, table: TableId): StoredSize {
-  const { memtableRows, diskRows = 0, memtableBytes, memtableUsedBytes = memtableBytes, diskBytes } = store.stats(table)
+  const { memtableRows, diskRows, memtableUsedBytes, diskBytes } = store.stats(table)
   return { rows: memtableRows + diskRows, bytes: diskBytes + (memtableRows === 0 ? 0 : memtableUsedBytes) }
 }
 

@@ -75,7 +75,6 @@ export class NodeTotals {
 
   /** REQUIRES: the store is open, and has subscribed to the metadata. */
   start(): void {
-    if (this.#deps.store().rows === undefined) return
     this.#unsubscribe = this.#deps.metadata.subscribe((next, previous) => {
       if (next.schema !== previous.schema || next.ringEpoch !== previous.ringEpoch) this.#follow()
     })
@@ -111,7 +110,7 @@ export class NodeTotals {
         else if (table.views.delete(id)) view.stop()
       }
       if (table.views.size === 0) this.#tables.delete(base)
-      if (schema.tableById(base) !== null) store().rows?.observe(base, this.#tables.get(base) ?? null)
+      if (schema.tableById(base) !== null) store().rows.observe(base, this.#tables.get(base) ?? null)
     }
   }
 

@@ -51,7 +51,7 @@ export async function serveTotals(deps: ServerDeps, request: TotalsRequest): Pro
   if (request.isDoubted) view.doubt()
   const reporting = deps
     .store()
-    .rows?.unreported(view.ranges.counter.base.id)
+    .rows.unreported(view.ranges.counter.base.id)
     ?.then(() => true)
   if (reporting && !(await resultWithin(deps.clock, request.timeoutMs / 2, reporting, false)))
     return refusal(request, "later")

@@ -146,7 +146,7 @@ export class ViewCounting {
 
   isDamaged(range: TokenRange): boolean {
     const { base } = this.ranges.counter
-    return this.#deps.store().damage?.affects({ table: base, target: { kind: "range", range }, after: null }) === true
+    return this.#deps.store().damage.affects({ table: base, target: { kind: "range", range }, after: null })
   }
 
   async #pass(): Promise<void> {
@@ -171,6 +171,7 @@ export class ViewCounting {
     else if (this.#deps.clock.monotonicMs() >= this.#savedMs + CHECKPOINT_INTERVAL_MS) void this.#save()
     for (const { resolve } of this.#waiting.splice(0, waiting)) resolve()
     for (const range of wanted) {
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
       if (this.#isHurried) return
       if (this.ranges.tiling(range)?.some(({ isDue }) => isDue) === true)
         await this.recount(range, this.#afterRenewalStep)
@@ -197,6 +198,7 @@ export class ViewCounting {
         const batch = isWanted() ? scan.step(store(), sizes.totalsStepRows) : null
         batch?.forEachRow(counting.add)
         this.#checkMemory()
+        // oxlint-disable-next-line typescript/no-unnecessary-condition -- The step moves the scan.
         if ((await afterStep(batch?.rowCount ?? 0, scan.token ?? range.end, isWanted)) === false) return null
       }
       const found = isWanted() ? await this.check.compare(counting, isDryRun) : null

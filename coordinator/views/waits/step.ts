@@ -40,7 +40,7 @@ export const DIRTY = "has dirty ranges"
 export type Deletions = { readonly oldest: LogPosition; readonly newest: LogPosition } | null
 
 export function deletionsOf(store: LocalStore, views: readonly TableSchema[]): Deletions {
-  const all = views.flatMap(({ view }) => store.deferredDeletions?.(view?.baseTable ?? 0) ?? [])
+  const all = views.flatMap(({ view }) => store.deferredDeletions(view?.baseTable ?? 0))
   const [oldest] = all.sort((a, b) => (isBefore(a, b) ? -1 : 1))
   return oldest === undefined ? null : { oldest, newest: all.at(-1) as LogPosition }
 }

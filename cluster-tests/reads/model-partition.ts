@@ -1,5 +1,4 @@
-// One partition of the MemoryStore, the in-memory stand-in for the storage engine in tests. Rows are plain objects, and
-// are merged on write.
+// One partition of a ModelTable. Rows are plain objects, and are merged on write.
 import {
   compareDeletions,
   coveringDeletion,
@@ -8,13 +7,12 @@ import {
   tombstoneTouches,
 } from "../../data/rows/range-tombstones.ts"
 import { mergeRows } from "../../data/rows/reconcile.ts"
-import type { RowSink, KeyedRow } from "../../data/store/local-store.ts"
+import type { RowSink } from "../../data/store/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/store/read-command.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/rows/row.ts"
 import { rowBytes } from "../../data/rows/row-format.ts"
 import type { TableSchema } from "../../data/schema/schema.ts"
 import type { Token } from "../../data/ring/topology.ts"
-import { mergeEntries } from "../../data/entries/view-entry.ts"
 import { isRowLive } from "../../coordinator/reads/row-liveness.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
@@ -22,7 +20,7 @@ const EVERYTHING: readonly ClusteringSlice[] = [
   { start: new Uint8Array(0), startInclusive: true, end: new Uint8Array(0), endInclusive: true },
 ]
 
-export class MemoryPartition {
+export class ModelPartition {
   readonly token: Token
   readonly key: Buffer
   deletion: Deletion | null = null
@@ -62,29 +60,6 @@ export class MemoryPartition {
     }
     const merged = this.#merged([row], table)
     if (merged !== null) this.#rows.splice(at < 0 ? this.#rows.length : at, 0, merged)
-  }
-
-  /**
-   * Returns the row as the callback that derives view updates (Derive) sees it, merged with the strongest deletion that
-   * covers it. Returns null if there is neither a row nor a deletion.
-   */
-  rowView(clustering: Uint8Array, table: TableSchema): KeyedRow | null {
-    const row = this.#rows.find((other) => compare(table, other.clustering, clustering) === 0) ?? null
-    const covering = this.#covering(clustering, table)
-    const deleted: Row | null =
-      covering === null
-        ? null
-        : { isStatic: false, clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
-    const versions = [row, deleted].filter((version) => version !== null)
-    const merged = versions.length === 0 ? null : mergeRows(versions, null)
-    return merged === null ? null : { row: merged, key: this.key, token: this.token }
-  }
-
-  /** Returns the clustering keys of the stored rows that lie within the slices. */
-  clusterings(slices: readonly ClusteringSlice[], table: TableSchema): Uint8Array[] {
-    return this.#rows
-      .filter((row) => slices.some((slice) => sliceContains(slice, row.clustering, table)))
-      .map(({ clustering }) => clustering)
   }
 
   /**
@@ -131,10 +106,7 @@ export class MemoryPartition {
   #merged(versions: Row[], table: TableSchema): Row | null {
     const first = versions[0] as Row
     const covering = first.isStatic ? this.deletion : this.#covering(first.clustering, table)
-    if (table.kind !== "view") return mergeRows(versions, covering)
-    if (covering !== null)
-      versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
-    return mergeEntries(table, versions)
+    return mergeRows(versions, covering)
   }
 
   #normalise(table: TableSchema): void {
