@@ -1,6 +1,6 @@
 // Compiles CQL text into a plan: parses it, then passes the syntax tree to the compiler for that kind of statement.
 import { dialectOf } from "../data/schema/dialect.ts"
-import { assert, md5 } from "../runtime/pure.ts"
+import { md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema/schema.ts"
 import { auditSubjectOf } from "./audit-subject.ts"
 import { InvalidRequestError, RequestError, orRefusal } from "./errors.ts"
@@ -223,6 +223,5 @@ function keyIndexes(plan: Plan, variables: BindVariables): readonly number[] {
   if (plan.kind !== "batch") return []
   const first = plan.statements[0]
   if (first === undefined) return []
-  assert(first.kind === "write", "a batch holds writes")
   return plan.statements.every(({ table }) => table === first.table) ? variables.partitionKeyIndexes(first.table) : []
 }

@@ -167,6 +167,7 @@ export class Reader {
       () => (this.#opening = null),
     )
     this.#connection = await this.#opening
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
     if (this.#isClosed) this.#connection.close()
     return this.#connection
   }

@@ -95,6 +95,7 @@ function readState(path: string): State {
       (position === null || typeof position === "string") &&
       lastKey.every((value) => typeof value === "string")
     const hasClusters = Array.isArray(state.source) && Array.isArray(state.target)
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- The file may hold anything.
     const hasHeader = state.version === VERSION && Number.isInteger(state.startedAtSeconds) && hasClusters
     if (hasHeader && Object.values(state.tables).every(isTable)) return state
   } catch (error) {

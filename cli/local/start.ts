@@ -189,6 +189,7 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"
   if (members > options.nodes)
     printError(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
   const isLoaded = await loadData(run, stopping)
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
   if (stopping.aborted) return "up"
   if (!isLoaded) return "failed"
   announce(run)

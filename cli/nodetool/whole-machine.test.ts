@@ -30,7 +30,7 @@ test.for([
       const endpoint = /^\/nodes\/(\d)/.exec(url)?.[1] ?? "1"
       if (url.includes("/operations/")) reached.push(endpoint)
       const cancelled = { compact: reached.includes("2") ? 2 : 1 }
-      response.end(JSON.stringify({ endpoint, adminPorts, cancelled, index: 0, members: members.split("") }))
+      response.end(JSON.stringify({ endpoint, adminPorts, cancelled, index: 0, members: members.split(""), left: [] }))
     })
     await once(server.listen(0, "127.0.0.1"), "listening")
     let printed = ""

@@ -31,7 +31,7 @@ export async function runOnMachine(first: Target, command: MachineCommand): Prom
   let exitCode = 0
   for (const [index, probe] of probes.entries()) {
     const node = nodes[index] as MachineNode
-    if (probe.status === "rejected" && report.left?.includes(index) === true) continue
+    if (probe.status === "rejected" && report.left.includes(index)) continue
     if (command.format === undefined && nodes.length > 1) process.stdout.write(`== ${node.name}\n`)
     const rest = nodes.slice(index + 1).map(({ name }) => name)
     const mayStop = rest.length > 0 && live.includes(node) && !command.isTogether

@@ -39,7 +39,7 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
   const texts = new Map(files.map((file) => [file, readScenario(file)]))
   const where = on === "simulator" ? [] : ["--on", on, ...(on === "containers" ? ["--image", image] : [])]
   let run: Subject["run"] = (text, seed) => simulate(parseScenario(text), seed)
-  let isInterrupted = false
+  let isInterrupted = false as boolean
   if (on !== "simulator") {
     const interrupted = new Promise<void>((resolve) => onStopSignal(resolve)).then(() => (isInterrupted = true))
     run = (text, seed) =>

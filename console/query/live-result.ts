@@ -59,6 +59,7 @@ export class LiveResult {
         this.#showState("Live", "")
       }
       await new Promise((resolve) => setTimeout(resolve, problem === null ? PAGE_INTERVAL_MS : RETRY_MS))
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
       if (this.#isStopped) return
       request = nextRequest()
       page = await this.#fetch(request, pagingState)

@@ -197,6 +197,7 @@ export class Statements {
     this.#scope.assigned = before
     this.#isReached = true
     const b = second()
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- Compiling the branch changes it.
     if (!this.#isReached) this.#scope.assigned = afterFirst
     else if (isFirstReached) this.#scope.assigned = assignedOnAllPaths([afterFirst, this.#scope.assigned])
     this.#isReached ||= isFirstReached
@@ -478,6 +479,7 @@ export class Statements {
       this.#scope.assigned = new Set(before)
       this.#isReached = true
       const branch = this.#catch(clause, types[index] as readonly ClassType[], name)
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- Compiling the branch changes it.
       if (this.#isReached) ways.push(this.#scope.assigned)
       return branch
     })

@@ -31,7 +31,7 @@ export function parseProperty(stream: TokenStream): Property {
 
 /** Parses a replication map in which a data centre may have a list of racks instead of a factor. */
 function parseReplication(stream: TokenStream): Property {
-  let hasRackLists = false
+  let hasRackLists = false as boolean
   const entries = parseTextMap(stream, () => {
     if (!stream.takeSymbol("[")) return parseConstantText(stream)
     hasRackLists = true

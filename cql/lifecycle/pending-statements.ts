@@ -93,7 +93,7 @@ function delayNotice(
   { next, event }: SchemaOutcome,
 ): string[] {
   const keyspace = findKeyspace(next, name)
-  const view = event?.target === "TABLE" ? findTable(keyspace, event.name ?? "") : null
+  const view = event?.target === "TABLE" ? findTable(keyspace, event.name) : null
   if (keyspace === null || view === null) return []
   const altersVersion =
     statement.kind === "createIndex" || (statement.kind === "alterView" && statement.renameTo === undefined)

@@ -82,6 +82,7 @@ function withCompiled(
     if (hasStoredOrder(asPrinted)) return asPrinted
     const asDerived = unlessInvalid(derived)
     if (hasStoredOrder(asDerived)) return asDerived
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- A definition may fail the type guard.
     return asPrinted ?? (described.primaryKey.partitionKey.length > 0 ? printed() : derived())
   }
   const next = /now/i.test(query) ? atTimeOfCreate(keyspace, view, compileAt, context) : compileAt(context.nowMicros)

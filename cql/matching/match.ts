@@ -143,7 +143,7 @@ function orderOf(
 function translator(columns: readonly Output[]): Translate {
   const names = new Map(columns.toReversed().map(({ name, node }) => [identityOf(node), name]))
   return (root) => {
-    let isComplete = true
+    let isComplete = true as boolean
     const translated = replaceOwn(root, (node) => {
       const name = names.get(identityOf(node))
       // A constant operand takes its type from its use, so it stays even if the view selects it.

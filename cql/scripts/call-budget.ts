@@ -88,8 +88,10 @@ export class CallBudget {
       result = work()
     } catch (error) {
       // Cleanup in a stopped engine can throw other errors, which would hide the real cause.
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- `work` may set it.
       throw this.#stopped ?? error
     }
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- `work` may set it.
     if (this.#stopped !== null) throw this.#stopped
     return result
   }

@@ -58,6 +58,7 @@ function parseParts(text: string): Parts | null {
   if (weeks !== null) return [0n, BigInt(weeks[1] as string) * 7n, 0n]
   const iso = ALTERNATIVE.exec(text) ?? (text.length > 1 ? DESIGNATORS.exec(text) : null)
   if (iso !== null) {
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- An unmatched group is undefined.
     const [years, months, days, hours, minutes, seconds] = iso.slice(1).map((digits) => BigInt(digits ?? 0)) as [
       bigint,
       bigint,

@@ -107,7 +107,7 @@ function groupByKey(mutations: Buffer, count: number): Map<string, Buffer[]> {
 function collectUpdates(group: readonly Buffer[], schema: Pick<Schema, "tableById">): Map<TableId, TableUpdate> | null {
   const updates = new Map<TableId, TableUpdate>()
   let current: TableUpdate | null = null
-  let allTablesKnown = true
+  let allTablesKnown = true as boolean
   const visitor = {
     update(id: TableId, deletion: Deletion | null): void {
       const table = schema.tableById(id)

@@ -130,7 +130,7 @@ export function resolveKeyspace(
   const before = old && keyspaceDescriptors.get(old)
   if (old !== undefined && before === descriptor) return old
   const { removed, added } = unshared(before?.tables ?? [], descriptor.tables)
-  const known = before && old ? [...old.tables.values()] : []
+  const known = before ? [...old.tables.values()] : []
   const changedBases = new Set([...removed, ...added].map(baseIdOf))
   const outdated = new Set(
     [...(before ? changedBases : [])]

@@ -167,6 +167,7 @@ export class RowHasher implements RowSink {
     if (this.#from !== null) visitTimes(bytes, from, this.#classify)
     if (this.#hasNew) {
       this.#bytes += to - from
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- `#classify` sets it.
       if (this.#hasOld || hasDead(bytes, from, this.#cut)) this.#partOfRow(decodeRow(new ByteReader(bytes, from)))
       else this.#row(bytes, from, to)
     }

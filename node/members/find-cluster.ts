@@ -234,6 +234,7 @@ class ClusterSearch {
       const askedMs = clock.monotonicMs()
       const config = withoutLeftSiblings(this.#ports.disk, this.#config)
       const answer = await askToJoin({ config, hostId: this.#hostId, network: this.#network }, target)
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
       if (this.#isDone) return
       this.#latestResponses.set(target, { answer, askedMs })
       if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#onReachedSelf(target)

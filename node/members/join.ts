@@ -132,6 +132,7 @@ export function readJoinRequest(bytes: Uint8Array): JoinRequest | null {
 
 /** The descriptor goes into the metadata log, where a malformed field would reach every node at every start. */
 function isDescriptor(node: NodeDescriptor): boolean {
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- The request may hold anything.
   const texts = [node.hostId, node.dataCenter, node.rack, node.releaseVersion ?? "", node.machine ?? ""]
   const hasEndpoints =
     isEndpoint(node.listenAddress, node.listenPort) && isEndpoint(node.nativeAddress, node.nativePort)

@@ -33,7 +33,9 @@ export async function migrateFixedLeader(disk: Disk, directory: string): Promise
  */
 export function stateForRaft({ state, leader }: SavedMembership): MetadataState {
   if (leader === undefined) return state
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- An old file may lack it.
   const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- An old file may lack it.
   assert(clusterId !== undefined, "the node that started the cluster is a member")
   return {
     ...emptyState(state.clusterName),

@@ -40,7 +40,7 @@ export function isNeedlessEntry(
 
 function onlyRowOf(mutation: Buffer): Row | null {
   let row: Row | null = null
-  let isSingle = true
+  let isSingle = true as boolean
   visitMutation(new ByteReader(mutation), {
     update: (_, deletion, items) => void (isSingle &&= deletion === null && items === 1),
     item: (bytes, from) => {

@@ -60,7 +60,7 @@ function isSuperseded(view: TableSchema, { bytes, at }: DeadEntry, other: Partit
     lowest.row(buffer, fragments.at[index] as number)
     return decodeRow(new ByteReader(buffer, fragments.at[index]))
   })
-  let isOlder = true
+  let isOlder = true as boolean
   visitTimes(bytes, at, (high, low) => {
     isOlder &&= compareInt64(high, low, lowest.high, lowest.low) < 0
   })

@@ -242,7 +242,7 @@ export class Manifest {
       if (state === null) return
       const sequence = Math.max(this.#origin.sequence, this.#witness?.found.sequence ?? 0) + 1
       const stored = { ...diffFromBase(state, this.#base), origin: { ...this.#origin, sequence } }
-      let mayBeRenamed = false
+      let mayBeRenamed = false as boolean
       try {
         await writeWhole(this.#disk, this.#path, encode(stored, this.#out), () => {
           mayBeRenamed = true

@@ -174,5 +174,6 @@ async function mergeAll(
     await output.drain()
     await pause()
   }
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- The array has holes.
   return Array.from(merged, (partitions) => partitions ?? 0)
 }

@@ -74,6 +74,7 @@ export function replayChunk(
     const at = reader.at
     const size = reader.uint32("record size")
     const kind = reader.uint8("record kind") as RecordKind
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- The file may hold anything.
     if (kind !== RECORD_KIND.mutation && kind !== RECORD_KIND.largeDeletion)
       reader.fail(`a record kind, found ${kind as number}`)
     const entries = reader.uint8("entries") * 0x10000 + reader.uint16("entries")

@@ -85,7 +85,7 @@ export class SSTableFiles {
    * `generation` from it, or if `isValid` was false at the moment of the change.
    */
   async commit(table: TableStore, generation: number, change: TableChange, isValid?: () => boolean): Promise<boolean> {
-    let isMade = false
+    let isMade = false as boolean
     await this.#commit(table, () => {
       isMade = table.generation === generation && isValid?.() !== false
       return isMade ? change : null
@@ -99,7 +99,7 @@ export class SSTableFiles {
   }
 
   async #commit(table: TableStore, changeNow: () => TableChange | null): Promise<void> {
-    let generation: number | null = null
+    let generation = null as number | null
     await this.#state.manifest.commit((state) => {
       const change = changeNow()
       if (change === null) return null

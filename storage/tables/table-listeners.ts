@@ -73,6 +73,7 @@ export class TableListeners implements PartitionWrite {
       if ((itemFlags(bytes, item) & FLAG.range) === 0) visitTimes(bytes, item, this.#noteTimestamp)
       else this.#timestamp = null
     }
+    // oxlint-disable-next-line typescript/no-unnecessary-condition -- `#noteTimestamp` sets it.
     return this.#timestamp ?? null
   }
 

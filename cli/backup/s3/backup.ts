@@ -52,7 +52,7 @@ async function backUpWithout(
   { location, store, nodes }: Run,
 ): Promise<BackupResult> {
   const id = idAfter((await backupIds(store)).at(-1))
-  let isResumable = false
+  let isResumable = false as boolean
   try {
     const { manifest: whole, heldMs, clusterId } = await snapshotCluster(nodes, tagOf(id), THIS_MACHINE, acceptsLoss)
     const manifest = takenWithDamage(whole, damaged, acceptsLoss)

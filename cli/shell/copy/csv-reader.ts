@@ -98,7 +98,7 @@ export class CsvReader {
     const unmask = (mask: string): string => originals[mask.charCodeAt(0) - FIRST_MASK] as string
     const restore = (field: string): string => (isEmptyString(field) ? "" : field.replace(MASKS, unmask))
     let length = 0
-    let isMalformed = false
+    let isMalformed = false as boolean
     const step = ({ data, errors, meta }: Papa.ParseStepResult<string[][]>): void => {
       isMalformed = errors.length > 0
       if (isMalformed) return parser.abort()

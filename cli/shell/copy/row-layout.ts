@@ -56,7 +56,7 @@ export class RowLayout {
     if (fields.length !== this.names.length) fail(this.#lengthError(fields.length))
     for (const index of this.#unnamed) if (fields[index]?.trim() !== "") fail(`Field ${index + 1} has no column name`)
     this.warnings.length = 0
-    let nullKey: string | null = null
+    let nullKey = null as string | null
     const values = this.#targets.map(({ index, column, isKey, parse }) => {
       const text = fields[index] as string
       try {

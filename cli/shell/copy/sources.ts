@@ -52,6 +52,7 @@ export class InlineSource implements Source {
   async *chunks(): AsyncGenerator<string> {
     while (!this.#hasEnded) {
       let text = ""
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- It changes during an await.
       while (!this.#hasEnded && text.length < CHUNK_BYTES) text += await this.#next()
       yield text
     }
