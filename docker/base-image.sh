@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes a base image for docker/Dockerfile from this machine's own files, for when no public image can be pulled: the Node.js
-# that npm installed, its shared libraries, a shell and a few tools. Users build on the public image instead.
+# Makes a base image for docker/Dockerfile from this machine's own files, for when no public image can be pulled: its Node.js
+# with the shared libraries, a shell and a few tools. Users build on the public image instead.
 #   docker/base-image.sh [TAG]          default: belvedere-base
 # CONTAINER_CLI: docker or podman (default: docker if it responds, otherwise podman).
 set -euo pipefail

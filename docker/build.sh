@@ -17,7 +17,7 @@ stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 npm run --silent build >&2
 mkdir -p "$stage/empty/data"
-cp -R dist package.json package-lock.json LICENSE docker toolchain "$stage/"
+cp -R dist package.json package-lock.json LICENSE docker "$stage/"
 # Any user may edit the configuration and write the log, because the container may run under any user id.
 mkdir -p "$stage"/{etc,log/cassandra}
 cp -R docker/conf "$stage/etc/cassandra"

@@ -3,10 +3,10 @@ import { join } from "node:path"
 import { expect, test } from "vitest"
 
 const LAUNCHER = join(import.meta.dirname, "launch.mjs")
-const NEEDS_NEWER = "Belvedere needs Node.js 26 or newer, and this is v25.1.0."
+const NEEDS_NEWER = "Belvedere needs Node.js 26.13 or newer, and this is v26.9.0."
 /** A module that makes Node.js report an older version. */
-const PRETEND = `data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "25.1.0" } });
-Object.defineProperty(process, "version", { value: "v25.1.0" })`
+const PRETEND = `data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "26.9.0" } });
+Object.defineProperty(process, "version", { value: "v26.9.0" })`
 
 function belvedere(...args: readonly string[]): SpawnSyncReturns<string> {
   return spawnSync(process.execPath, [LAUNCHER, ...args], { encoding: "utf8" })

@@ -3,42 +3,21 @@
 // REQUIRES: `npm run build` has run.
 import { execFileSync } from "node:child_process"
 import { hash } from "node:crypto"
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs"
-import { createRequire } from "node:module"
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join, relative, resolve } from "node:path"
 import { zstdCompressSync } from "node:zlib"
 import { ROOT, isForThisPlatform, readJson, runtimePackages } from "./release/build.ts"
 
-/** The sentinel in the Node.js binary that postject flips to mark that an application has been injected. */
-const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2"
-
 const output = resolve(
   process.argv[2] ?? join(ROOT, "build", process.platform === "win32" ? "belvedere.exe" : "belvedere"),
 )
 mkdirSync(dirname(output), { recursive: true })
-copyFileSync(process.execPath, output)
-chmodSync(output, 0o755)
-if (process.platform === "darwin") execFileSync("codesign", ["--remove-signature", output])
-const { inject } = createRequire(import.meta.url)("postject") as {
-  inject(file: string, name: string, bytes: Buffer, options: object): Promise<void>
-}
-await inject(output, "NODE_SEA_BLOB", blobOf(programFiles()), { sentinelFuse: FUSE, machoSegmentName: "NODE_SEA" })
+writeExecutable(programFiles())
 if (process.platform === "darwin") execFileSync("codesign", ["--sign", "-", output])
 console.log(`${output}: ${(statSync(output).size / 1e6).toFixed(1)} MB`)
 
-/** Lists the files of an installed package, relative to the root, without Node.js itself, types and source maps. */
+/** Lists the files of an installed package, relative to the root, without types and source maps. */
 function programFiles(): string[] {
   const { files } = readJson("package.json") as { files: string[] }
   const all = ["package.json", ...files.filter((name) => name !== "docs"), ...runtimePackages()]
@@ -55,15 +34,15 @@ function filesOf(path: string): string[] {
   return statSync(path).isDirectory() ? readdirSync(path).flatMap((name) => filesOf(join(path, name))) : [path]
 }
 
-/** Builds the blob to inject: unpack.cjs as the main script, and the compressed files as the assets that it reads. */
-function blobOf(names: readonly string[]): Buffer {
+/** The main script is unpack.cjs, and the assets that it reads are the compressed files. */
+function writeExecutable(names: readonly string[]): void {
   const contents = names.map((name) => readFileSync(join(ROOT, name)))
   const content = zstdCompressSync(Buffer.concat(contents))
   const files = JSON.stringify(names.map((name, index) => [name, contents[index]?.length]))
   const assets = { content, files, build: hash("sha256", files + hash("sha256", content)).slice(0, 16) }
   const config = {
     main: "unpack.cjs",
-    output: "blob",
+    output,
     disableExperimentalSEAWarning: true,
     assets: { content: "content", files: "files", build: "build" },
   }
@@ -72,8 +51,7 @@ function blobOf(names: readonly string[]): Buffer {
     copyFileSync(join(import.meta.dirname, config.main), join(stage, config.main))
     for (const [name, bytes] of Object.entries({ ...assets, config: JSON.stringify(config) }))
       writeFileSync(join(stage, name), bytes)
-    execFileSync(process.execPath, ["--experimental-sea-config", "config"], { cwd: stage, stdio: "pipe" })
-    return readFileSync(join(stage, config.output))
+    execFileSync(process.execPath, ["--build-sea", "config"], { cwd: stage, stdio: "pipe" })
   } finally {
     rmSync(stage, { recursive: true })
   }

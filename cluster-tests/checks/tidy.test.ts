@@ -54,8 +54,7 @@ test("every package of the lock file has its integrity", () => {
   const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
     packages: Record<string, { integrity?: string }>
   }
-  const inThisRepository = ["", "node_modules/belvedere-toolchain", "toolchain"]
-  expect(Object.keys(packages).filter((path) => packages[path]?.integrity === undefined)).toEqual(inThisRepository)
+  expect(Object.keys(packages).filter((path) => packages[path]?.integrity === undefined)).toEqual([""])
 })
 
 test("package.json says of every install script whether it runs: two would compile C++ that nobody needs", () => {

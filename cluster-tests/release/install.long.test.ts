@@ -1,4 +1,4 @@
-// The ways to install the package that README.md lists, with the machine's own npm and Node.js.
+// The ways to install the package that docs/guides/installation.md lists.
 import { spawn } from "node:child_process"
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -38,7 +38,7 @@ function newProject(): string {
   const project = mkdtempSync(join(folder, "a project-"))
   writeFileSync(
     join(project, "package.json"),
-    JSON.stringify({ name: "app", scripts: { which: "node -p process.execPath" } }),
+    JSON.stringify({ name: "app" }),
   )
   onTestFinished(() => rmSync(project, { recursive: true, force: true }))
   return project
@@ -75,10 +75,8 @@ test.each([
   "into a project, from %s",
   async (_, args) => {
     const project = newProject()
-    const ownNode = await npm(project, "run", "--silent", "which")
     await npm(project, "install", "--prefer-offline", ...args())
     expect(await useCluster(join(project, "node_modules/.bin/belvedere"), project, "SIGTERM")).toBe(0)
-    expect(await npm(project, "run", "--silent", "which")).toBe(ownNode)
   },
   TIMEOUT_MS,
 )
@@ -94,7 +92,6 @@ test.each([
     const prefix = join(project, "global")
     mkdirSync(prefix)
     await npm(project, ...args(), "--prefix", prefix, "--prefer-offline")
-    expect(existsSync(join(prefix, "bin/node"))).toBe(false)
     expect(await useCluster(join(prefix, "bin/belvedere"), project, "SIGKILL")).toBeNull()
   },
   TIMEOUT_MS,

@@ -1,4 +1,4 @@
-// Helpers for tests that install the package as a user does, with the machine's own npm and Node.js.
+// Helpers for tests that install the package as a user does.
 import { type ChildProcess, execFile } from "node:child_process"
 import { delimiter, dirname } from "node:path"
 import { promisify } from "node:util"

@@ -1,5 +1,5 @@
-// Tests the tarball from `npm pack` as a user gets it: installed in an empty folder by the machine's own npm and
-// Node.js, started through its bin, and queried through the native protocol.
+// Tests the tarball from `npm pack` as a user gets it: installed in an empty folder, started through its bin,
+// and queried through the native protocol.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -84,7 +84,7 @@ test("npx runs the bin", async () => {
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
 })
 
-test("startCluster works under the machine's own Node.js, and leaves nothing running", async () => {
+test("startCluster works in an application, and leaves nothing running", async () => {
   const script = `import { startCluster } from "belvedere"
     const cluster = await startCluster({ nodes: 2, activity: true })
     await cluster.execute("SELECT nothing FROM system.local").catch(({ message }) => console.log(message))
@@ -96,7 +96,7 @@ test("startCluster works under the machine's own Node.js, and leaves nothing run
   expect(output).toMatch(/Undefined column name nothing.*\n2 true\nthe cluster is stopped\n$/)
 })
 
-test("subscribe works under the machine's own Node.js", async () => {
+test("subscribe works in an application", async () => {
   const script = `import { startCluster, subscribe } from "belvedere"
     import { Client } from "cassandra-driver"
     const cluster = await startCluster()

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os"
 import { expect, onTestFinished, test, vi } from "vitest"
 import { RealDisk } from "./real-disk.ts"
 
-test("the pinned Node.js reports the size in which blocks are counted", () => {
+test("Node.js reports the size in which blocks are counted", () => {
   expect(fs.statfsSync(tmpdir()).frsize).toBeGreaterThan(0)
 })
 

@@ -1,5 +1,5 @@
-// `import { subscribe } from "belvedere"`: a live query as an async iterator. It runs in the application's own Node.js,
-// which may be as old as 20, and uses the application's own copy of cassandra-driver.
+// `import { subscribe } from "belvedere"`: a live query as an async iterator. It uses the application's own copy of
+// cassandra-driver.
 //
 // A page is requested only when the consumer asks for an update, so nothing is buffered, and a slow consumer skips
 // states. The paging state describes the rows that were last yielded, so a failed request can be repeated on any node.

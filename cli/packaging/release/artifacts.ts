@@ -22,8 +22,9 @@ interface Artifact {
 const NPM: Tool = { description: "npm", isUsable: () => succeeds("npm", "--version") }
 const HELM: Tool = { description: "helm", isUsable: () => succeeds("helm", "version") }
 const NODE: Tool = {
-  description: "an official build of Node.js with its LICENSE file, such as the one that `npm ci` installs",
-  isUsable: () => existsSync(NODE_LICENSE),
+  description: "an official build of Node.js with its LICENSE file (NODE_LICENSE names one in another place)",
+  // The executable is a copy of this Node.js. The builds of package managers need their shared libraries.
+  isUsable: () => !process.config.variables.node_shared_openssl && existsSync(NODE_LICENSE),
 }
 const PYTHON: Tool = { description: "python3 with pip", isUsable: () => succeeds("python3", "-m", "pip", "--version") }
 const ENGINE: Tool = {

@@ -22,7 +22,7 @@ const command = new Command("npm run release --")
   .addArgument(new Argument("[artifacts...]", "what to build").choices(NAMES).default(NAMES, "all"))
   .option("--output <directory>", "where to write the artifacts", join(ROOT, "build/release"))
   .option("--repository <name>", "the image's name without a tag, also set in the chart", parseRepository, "belvedere")
-  .option("--base-image <image>", "an image with Node.js 26 to build on", "node:26-slim")
+  .option("--base-image <image>", "an image with Node.js 26.13 or newer to build on", "node:26-slim")
   .action(release)
 try {
   command.parse()
