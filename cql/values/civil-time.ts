@@ -39,9 +39,8 @@ export function parseTimestamp(text: string): bigint | null {
   const ms = Number((match[7] ?? "").padEnd(3, "0").slice(0, 3))
   const isEndOfDay = hours === 24 && minutes === 0 && seconds === 0 && ms === 0
   if (days === null || (hours > 23 && !isEndOfDay) || minutes > 59 || seconds > 59 || offset === null) return null
-  const utcMs = days * MS_PER_DAY + ((hours * 60 + minutes - offset) * 60 + seconds) * 1000 + ms
-  const resolved = match[9] === undefined ? utcMs : utcFromLocal(match[9], utcMs)
-  return resolved === null ? null : BigInt(resolved)
+  const utcMs = BigInt(days) * BigInt(MS_PER_DAY) + BigInt(((hours * 60 + minutes - offset) * 60 + seconds) * 1000 + ms)
+  return match[9] === undefined ? utcMs : utcFromLocal(match[9], utcMs)
 }
 
 function clampedDays(year: number, month: number, day: number): number | null {

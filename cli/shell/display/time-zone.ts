@@ -1,4 +1,5 @@
-// The offsets and abbreviations of IANA time zones. The rules come from Node.js (Intl).
+// The offsets and abbreviations of IANA time zones. The rules come from Node.js.
+import { inZone } from "../../../cql/values/time-zones.ts"
 
 const MS_PER_DAY = 86_400_000
 const MAX_CACHED_DAYS = 50_000
@@ -6,16 +7,11 @@ const MAX_CACHED_DAYS = 50_000
 const LOCALES = ["en-US", "en-GB", "en-AU", "en-IN", "en-CA", "en-ZA", "ja-JP"]
 
 const formats = new Map<string, Intl.DateTimeFormat>()
-/** The offsets at the start of each day, for the zone used last. Intl takes microseconds for one lookup. */
+/** The offsets at the start of each day, for the zone used last. Temporal takes microseconds for one lookup. */
 let cached = { zone: "", offsets: new Map<number, number>() }
 
 export function isTimeZone(zone: string): boolean {
-  try {
-    return Number.isFinite(offsetSeconds(zone, 0))
-  } catch (error) {
-    if (error instanceof RangeError) return false
-    throw error
-  }
+  return inZone(zone, 0) !== null
 }
 
 /** Returns the zone's offset from UTC at an instant. */
@@ -30,28 +26,24 @@ export function offsetSeconds(zone: string, utcMs: number): number {
 /** Returns a name such as CEST, or null if the zone has none at that instant. */
 export function zoneAbbreviation(zone: string, utcMs: number): string | null {
   for (const locale of LOCALES) {
-    const name = zoneName(zone, utcMs, locale, "short")
+    const name = zoneName(zone, utcMs, locale)
     if (/^[A-Z]+$/.test(name)) return name
   }
   return null
 }
 
 function offsetAtStartOf(day: number): number {
-  let offset = cached.offsets.get(day)
-  if (offset === undefined) cached.offsets.set(day, (offset = lookUpOffset(cached.zone, day * MS_PER_DAY)))
-  return offset
+  return cached.offsets.getOrInsertComputed(day, () => lookUpOffset(cached.zone, day * MS_PER_DAY))
 }
 
 function lookUpOffset(zone: string, utcMs: number): number {
-  // The name is "GMT", "GMT+05:30" or "GMT-04:56:02".
-  const name = zoneName(zone, utcMs, "en-US", "longOffset")
-  const [hours = 0, minutes = 0, seconds = 0] = name.slice(4).split(":").map(Number)
-  return (name[3] === "+" ? 1 : -1) * (hours * 3600 + minutes * 60 + seconds)
+  return Temporal.Instant.fromEpochMilliseconds(utcMs).toZonedDateTimeISO(zone).offsetNanoseconds / 1e9
 }
 
-function zoneName(timeZone: string, utcMs: number, locale: string, timeZoneName: "short" | "longOffset"): string {
-  const key = `${timeZone} ${locale} ${timeZoneName}`
+function zoneName(timeZone: string, utcMs: number, locale: string): string {
+  const key = `${timeZone} ${locale}`
   let format = formats.get(key)
-  if (format === undefined) formats.set(key, (format = new Intl.DateTimeFormat(locale, { timeZone, timeZoneName })))
+  if (format === undefined)
+    formats.set(key, (format = new Intl.DateTimeFormat(locale, { timeZone, timeZoneName: "short" })))
   return format.formatToParts(utcMs).find(({ type }) => type === "timeZoneName")?.value ?? ""
 }

@@ -76,7 +76,7 @@ test("a time zone's offset and name change at the instant of its transition", ()
   const transition = BigInt(Date.parse("2024-03-31T01:00:00Z"))
   expect(print("timestamp", transition - 1n, options)).toBe("01:59:59 +0100 CET")
   expect(print("timestamp", transition, options)).toBe("03:00:00 +0200 CEST")
-  expect(["Asia/Tokyo", "Mars/Olympus", ""].map(isTimeZone)).toEqual([true, false, false])
+  expect(["Asia/Tokyo", "Mars/Olympus", "T10Z", ""].map(isTimeZone)).toEqual([true, false, false, false])
 })
 
 test("a later page omits the header or continues the row numbers", () => {

@@ -40,10 +40,10 @@ export const ZONE_ABBREVIATIONS: ReadonlyMap<string, number> = new Map(
   ),
 )
 const POSIX_OFFSET = /^(?:etc\/gmt|[a-z]*|<[^>]*>)([+-]?)(\d{1,3})(?::([0-5]?\d))?$/
-/** Intl also knows Java's names of three letters, to which PostgreSQL gives other meanings. */
-const IANA_NAME = /^(?:[a-z][\w/+-]{3,63}|gb|nz|prc|roc|rok)$/
+/** Temporal also accepts offsets such as +0530, to which PostgreSQL gives other meanings. */
+const IANA_NAME = /^[a-z][\w/+-]{1,63}$/
 
-/** Reading the rules of a zone blocks the node for about a tenth of a second, the first time. */
+/** A view stores the rules of each zone that it names in the schema, and one zone takes up to 3 KB. */
 const MAX_NAMED_ZONES = 16
 
 /** By name in lower case. It is bounded because it holds only names that exist. */

@@ -6,15 +6,13 @@
 // All are seconds in base 36. An offset is east of UTC. A delay leads from the previous change, or from 1970, to the next.
 // Changes are listed up to END_YEAR. Each later year repeats the last listed one that has the same calendar.
 import { partitionPoint } from "../../../data/support/arrays.ts"
-import { assert } from "../../../runtime/pure.ts"
 import { daysFromDate, daysInMonth } from "../../values/civil-days.ts"
+import { inZone } from "../../values/time-zones.ts"
 import { civilDate, splitDays } from "../../values/value-text.ts"
 
 const MS_PER_DAY = 86_400_000
 const FIRST_YEAR = 1840
 const END_YEAR = 2068
-/** No zone has changed its offset and changed it back within this time. */
-const PROBE_SECONDS = 6 * 86_400
 
 export class Zone {
   readonly #changesMs: number[] = []
@@ -53,42 +51,19 @@ export class Zone {
   }
 }
 
-/** Reads a zone's rules from Node.js, which reveals only the offset at a given time. Returns null for an unknown name. */
+/** Reads a zone's rules from Node.js. Returns null for an unknown name. */
 export function readZoneRules(name: string): string | null {
-  const offsetAt = offsetReader(name)
-  if (offsetAt === null) return null
-  const end = firstDayOf(END_YEAR) * 86_400
-  let same = firstDayOf(FIRST_YEAR) * 86_400
-  const numbers = [offsetAt(same)]
-  for (let lastChange = 0; same < end;) {
-    let other = same + PROBE_SECONDS
-    if (offsetAt(other) !== numbers.at(-1)) {
-      while (other - same > 1) {
-        const middle = Math.floor((same + other) / 2)
-        if (offsetAt(middle) === numbers.at(-1)) same = middle
-        else other = middle
-      }
-      numbers.push(other - lastChange, offsetAt(other))
-      lastChange = other
-    }
-    same = other
+  const first = inZone(name, firstDayOf(FIRST_YEAR) * MS_PER_DAY)
+  if (first === null) return null
+  const endMs = firstDayOf(END_YEAR) * MS_PER_DAY
+  const seconds = [first.offsetNanoseconds / 1e9]
+  let change = first.getTimeZoneTransition("next")
+  for (let lastMs = 0; change !== null && change.epochMilliseconds < endMs;) {
+    seconds.push((change.epochMilliseconds - lastMs) / 1000, change.offsetNanoseconds / 1e9)
+    lastMs = change.epochMilliseconds
+    change = change.getTimeZoneTransition("next")
   }
-  return numbers.map((each) => each.toString(36)).join(" ")
-}
-
-function offsetReader(timeZone: string): ((seconds: number) => number) | null {
-  try {
-    const format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset", second: "numeric" })
-    return (time) => {
-      const match = /GMT(?:(.)(\d+):(\d+)(?::(\d+))?)?/.exec(format.format(time * 1000))
-      assert(match !== null, "Intl prints an offset from GMT")
-      const [, sign = "+", hours = 0, minutes = 0, seconds = 0] = match
-      return (sign === "+" ? 1 : -1) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds))
-    }
-  } catch (error) {
-    if (error instanceof RangeError) return null
-    throw error
-  }
+  return seconds.map((each) => each.toString(36)).join(" ")
 }
 
 function inListedYear(ms: bigint): number {
