@@ -353,22 +353,6 @@ describe("real disk", () => {
     fs.writeFileSync(`${at}/lock`, `${process.pid} ? -\n`)
     expect(codeOf(() => new RealDisk().lock(`${at}/lock`))).toBe("EBUSY")
   })
-
-  it("takes over from a process with the same id that died before removing its temporary lock file", () => {
-    const at = temporaryDirectory()
-    fs.writeFileSync(`${at}/lock`, "999999999 1 x\n")
-    fs.linkSync(`${at}/lock`, `${at}/lock.${process.pid}`)
-    new RealDisk().lock(`${at}/lock`).release()
-    expect(fs.readdirSync(at)).toEqual([])
-  })
-
-  it("takes over even if another process died during its own takeover", () => {
-    const at = temporaryDirectory()
-    fs.writeFileSync(`${at}/lock`, "999999999 1 x\n")
-    fs.writeFileSync(`${at}/lock.takeover`, "999999998 1 x\n")
-    new RealDisk().lock(`${at}/lock`).release()
-    expect(fs.readdirSync(at)).toEqual([])
-  })
 })
 
 it("a faulty disk fails the configured operations until the faults are cleared", async () => {

@@ -1,21 +1,20 @@
-// A lock file, on which its holder keeps the operating system's lock (system-lock.ts). Releases before 0.5.0 know only
-// its content, which names the holder ("pid startedAt bootId\n"), so their protocol runs as well:
+// A lock file, on which its holder keeps the operating system's lock (system-lock.ts). Its content names the holder:
+// "pid startedAt bootId\n". Process ids are reused (in a container the main process is always 1), so a process counts as
+// the holder only if its start time and the machine's boot id match too, and it is not a zombie.
 //
-// 1. The existing file is locked, which excludes all other processes of this release from the following steps.
-// 2. The holder that it names is looked up. Process ids are reused (in a container the main process is always 1), so
-//    the process's start time and the machine's boot id must match too. A zombie process does not count as a holder.
-// 3. The text is written to a locked temporary file, which then replaces the existing one, so a lock is never half
-//    written. That happens under a second lock file (".takeover"). Otherwise two processes that both saw the dead
-//    holder could each replace the file, and both would believe that they hold the lock.
+// Where the system's lock is unavailable, as on Alpine Linux, the content alone excludes other processes. Two of them
+// could both see a dead holder, so each first writes the same text to a claim, "PATH.PID", and gives up if it then finds
+// the claim of another live process. Both may give up, but they never both succeed.
 //
 // Windows reuses process ids quickly, and Node.js cannot read start times there. The lock is instead a file that the
 // holder keeps open without sharing it, and that the system releases when the process ends.
 //
-// Limits: earlier releases in other process id namespaces are not excluded, and other machines only if the file system
-// forwards locks. Where start times are unavailable, any live process with the holder's id counts as the holder.
+// Limits: other machines are excluded only if the file system forwards locks, and other containers only by the system's
+// lock. Where start times are unavailable, any live process with the holder's id counts as the holder.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import { hostname } from "node:os"
+import { basename, dirname, join } from "node:path"
 import { DiskError } from "../disk.ts"
 import type { DiskLock } from "../disk.ts"
 import { isFileAt, openLocked } from "./system-lock.ts"
@@ -31,20 +30,20 @@ let ownText: string | null = null
 /** Acquires the lock. Throws DiskError EBUSY if a live process holds it. */
 export function takeLockFile(path: string): DiskLock {
   if (IS_WINDOWS) return openExclusively(path)
-  const existing = lockOrThrow(path)
-  let fd: number | null
+  const fd = lockOrThrow(path)
   try {
-    throwIfHeld(path)
-    fd = replaceWithOwn(path)
-  } finally {
-    fs.closeSync(existing)
+    writeHolder(fd, path)
+  } catch (error) {
+    fs.closeSync(fd)
+    throw error
   }
+  let isHeld = true
   return {
     release() {
-      if (fd === null) return
+      if (!isHeld) return
       if (isFileAt(fd, path)) fs.rmSync(path, { force: true })
       fs.closeSync(fd)
-      fd = null
+      isHeld = false
     },
   }
 }
@@ -64,21 +63,32 @@ function lockOrThrow(path: string): number {
   throw busy(path, "another process, possibly in another container")
 }
 
-/** Returns the descriptor of the new, locked file. */
-function replaceWithOwn(path: string): number {
-  const draft = `${path}.${process.pid}`
-  // A dead process with the same id may have left this file behind as a hard link to the lock, so unlink it before
-  // writing.
-  fs.rmSync(draft, { force: true })
-  const fd = lockOrThrow(draft)
+function writeHolder(fd: number, path: string): void {
+  ownText ??= describe(process.pid)
+  const claim = `${path}.${process.pid}`
   try {
-    fs.writeFileSync(fd, (ownText ??= describe(process.pid)))
-    takeOver(draft, path)
-    return fd
-  } catch (error) {
-    fs.closeSync(fd)
-    fs.rmSync(draft, { force: true })
-    throw error
+    fs.writeFileSync(claim, ownText)
+    throwIfClaimed(path)
+    throwIfHeld(path)
+    try {
+      fs.ftruncateSync(fd)
+      fs.writeFileSync(fd, ownText)
+      // Release 0.9.0 ignores the claims of others, and renames its own over the lock file.
+      throwIfClaimed(path)
+      if (!isFileAt(fd, path)) throw busy(path, "another process")
+    } catch (error) {
+      fs.ftruncateSync(fd)
+      throw error
+    }
+  } finally {
+    fs.rmSync(claim, { force: true })
+  }
+}
+
+function throwIfClaimed(path: string): void {
+  for (const name of fs.readdirSync(dirname(path))) {
+    const [, lock, pid] = /^(.*)\.(\d+)$/.exec(name) ?? []
+    if (lock === basename(path) && Number(pid) !== process.pid) throwIfHeld(join(dirname(path), name))
   }
 }
 
@@ -97,22 +107,6 @@ function openExclusively(path: string): DiskLock {
   }
 }
 
-function takeOver(draft: string, path: string): void {
-  const guard = `${path}.takeover`
-  if (!tryLink(draft, guard)) {
-    throwIfHeld(guard)
-    // The guard's holder died during its takeover. Remove the stale guard.
-    fs.rmSync(guard, { force: true })
-    if (!tryLink(draft, guard)) throw busy(guard, "another process")
-  }
-  try {
-    throwIfHeld(path)
-    fs.renameSync(draft, path)
-  } finally {
-    fs.rmSync(guard, { force: true })
-  }
-}
-
 function throwIfHeld(path: string): void {
   const text = readText(path)
   if (text === null) return
@@ -122,23 +116,11 @@ function throwIfHeld(path: string): void {
 
 function isHolder(pid: number, text: string): boolean {
   // Without a start time only the id can be compared.
-  if (text.split(" ")[1] === "?" || describe(pid) === text) return true
-  // Earlier releases wrote the start time in their own locale.
-  return process.platform !== "linux" && describe(pid, {}) === text
+  return text.split(" ")[1] === "?" || describe(pid) === text
 }
 
 function busy(path: string, holder: string): DiskError {
   return new DiskError("EBUSY", path, `lock (held by ${holder})`)
-}
-
-function tryLink(from: string, to: string): boolean {
-  try {
-    fs.linkSync(from, to)
-    return true
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST") return false
-    throw error
-  }
 }
 
 function readText(path: string): string | null {
@@ -161,17 +143,17 @@ function isAlive(pid: number): boolean {
   return state !== "Z" && state !== "X"
 }
 
-function describe(pid: number, locale: NodeJS.ProcessEnv = NEUTRAL_LOCALE): string {
-  return `${pid} ${startedAt(pid, locale) ?? "?"} ${bootId()}\n`
+function describe(pid: number): string {
+  return `${pid} ${startedAt(pid) ?? "?"} ${bootId()}\n`
 }
 
-function startedAt(pid: number, locale: NodeJS.ProcessEnv): string | null {
+function startedAt(pid: number): string | null {
   if (process.platform === "linux") return linuxStat(pid)?.[19] ?? null
   try {
     return (
       execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {
         encoding: "latin1",
-        env: { ...process.env, ...locale },
+        env: { ...process.env, ...NEUTRAL_LOCALE },
       })
         .trim()
         .replaceAll(/\s+/g, "_") || null

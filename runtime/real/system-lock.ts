@@ -4,16 +4,16 @@ import * as fs from "node:fs"
 import { createRequire } from "node:module"
 
 interface Addon {
-  tryLock(fd: number, options: { shared: boolean }): boolean
+  tryLock(fd: number): boolean
 }
 
 let hasWarned = false
 
 /** Opens or creates the file, and locks it. Returns its descriptor, or null if another process has it. */
 export function openLocked(path: string): number | null {
-  const { fd, isReadOnly } = open(path)
+  const fd = fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT)
   // The holder may have replaced or removed the file before the lock was granted.
-  if (tryLock(fd, path, isReadOnly) && isFileAt(fd, path)) return fd
+  if (tryLock(fd, path) && isFileAt(fd, path)) return fd
   fs.closeSync(fd)
   return null
 }
@@ -22,20 +22,10 @@ export function isFileAt(fd: number, path: string): boolean {
   return fs.fstatSync(fd, { bigint: true }).ino === fs.statSync(path, { bigint: true, throwIfNoEntry: false })?.ino
 }
 
-/** A file that another user has left allows only a shared lock, which still shows that its holder is gone. */
-function open(path: string): { readonly fd: number; readonly isReadOnly: boolean } {
-  try {
-    return { fd: fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT), isReadOnly: false }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EACCES" || !fs.existsSync(path)) throw error
-    return { fd: fs.openSync(path, "r"), isReadOnly: true }
-  }
-}
-
 /** Succeeds with a warning on a platform or file system without such locks, where only the file's content protects. */
-function tryLock(fd: number, path: string, shared: boolean): boolean {
+function tryLock(fd: number, path: string): boolean {
   try {
-    return (createRequire(import.meta.url)("fs-native-extensions") as Addon).tryLock(fd, { shared })
+    return (createRequire(import.meta.url)("fs-native-extensions") as Addon).tryLock(fd)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     // POSIX allows this in place of EAGAIN, and SMB uses it.
