@@ -1,4 +1,5 @@
 // Tests client and internode TLS, and the authentication that keeps foreign nodes out of a cluster.
+import { execFileSync } from "node:child_process"
 import { once } from "node:events"
 import { readFileSync, writeFileSync } from "node:fs"
 import { createConnection } from "node:net"
@@ -146,13 +147,35 @@ describe("clients", () => {
     for (const other of [certificates.client, certificates.untrusted])
       expect(await roundTrip(port, own(other))).not.toContain("hello")
     for (const [content, cause] of [
-      ["\x30\x82", "the truststore has no PEM certificate"],
+      ["\x30\x82", "the truststore is not PEM, and cannot be read as PKCS #12"],
+      ["-----BEGIN nothing", "the truststore has no certificate"],
       ["-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "certificate 1 of the truststore"],
     ] as const) {
       writeFileSync(authority, content)
       await until("refused", () => log.some((line) => line.includes(`${authority}: ${cause}`)))
       expect(await roundTrip(port, own(client))).toBe("\x04hello")
     }
+  })
+
+  test("are admitted by an authority in a PKCS #12 truststore", async () => {
+    const [{ authority, client }, truststore] = [certificates.intermediate(), certificates.path("truststore.p12")]
+    execFileSync("openssl", [
+      "pkcs12",
+      "-export",
+      "-nokeys",
+      "-in",
+      authority,
+      "-out",
+      truststore,
+      "-passout",
+      "pass:a",
+    ])
+    const files = new TlsFiles({ keystore: certificates.server, truststore, truststorePassword: "a" }, () => {})
+    stops.push(() => files.stop())
+    const { port } = await serve({ files, clientCertificates: "required" })
+    expect(await roundTrip(port, own(client))).toBe("\x04hello")
+    for (const other of [certificates.client, certificates.untrusted])
+      expect(await roundTrip(port, own(other))).not.toContain("hello")
   })
 
   test("see renewed certificates without a restart, and invalid files are ignored", async () => {

@@ -4,7 +4,7 @@
 //   --client-encryption-options '{enabled: true, keystore: node.pem, truststore: ca.pem, require_client_auth: true}'
 //
 // A keystore is either PKCS #12, or a PEM file with the key and certificates, as for Cassandra's
-// PEMBasedSslContextFactory. ScyllaDB's `certificate` and `keyfile` can replace it. A truststore is a PEM file.
+// PEMBasedSslContextFactory. ScyllaDB's `certificate` and `keyfile` can replace it. A truststore is PKCS #12 or PEM.
 import { cipherSuites } from "../../runtime/real/cipher-suites.ts"
 import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
 import { parseYaml } from "./parse-yaml.ts"
@@ -22,8 +22,8 @@ export interface EncryptionSettings {
 type Side = "client" | "server"
 
 /**
- * The keys that both sides accept. The last three need no effect: a file's type is detected from its contents, a PEM
- * truststore has no password, and `algorithm` only selects a Java class.
+ * The keys that both sides accept. The last two need no effect: a file's type is detected from its contents, and
+ * `algorithm` only selects a Java class.
  */
 const COMMON = [
   "enabled",
@@ -33,6 +33,7 @@ const COMMON = [
   "certificate",
   "keyfile",
   "truststore",
+  "truststore_password",
   "require_client_auth",
   "require_endpoint_verification",
   "protocol",
@@ -40,7 +41,6 @@ const COMMON = [
   "cipher_suites",
   "ssl_context_factory",
   "store_type",
-  "truststore_password",
   "algorithm",
 ]
 const LEGACY_PORT_KEYS = ["legacy_ssl_storage_port_enabled", "enable_legacy_ssl_storage_port"]
@@ -64,6 +64,7 @@ export function encryptionSettings(side: Side, text: string | undefined): Encryp
     throw new Error(`${name}: unknown setting ${unknown.join(", ")}; the settings are ${KNOWN[side].join(", ")}`)
   if (!isEncrypted(side, options)) return null
   const { keystore = options["certificate"], keyfile, keystore_password: password, truststore } = options
+  const { truststore_password: trustPassword } = options
   if (typeof keystore !== "string") throw new Error(`${name}: keystore is missing`)
   const clientCertificates = clientCertificatesOf(side, options)
   if (clientCertificates !== "none" && typeof truststore !== "string")
@@ -77,6 +78,9 @@ export function encryptionSettings(side: Side, text: string | undefined): Encryp
       ...(typeof keyfile === "string" ? { keyfile } : {}),
       ...(password === undefined ? {} : { keystorePassword: textOf(password, `${name}: keystore_password`) }),
       ...(typeof truststore === "string" ? { truststore } : {}),
+      ...(trustPassword === undefined
+        ? {}
+        : { truststorePassword: textOf(trustPassword, `${name}: truststore_password`) }),
       ...handshakeOptions(name, options),
     },
     isOptional: isOn(options, "optional", name) && side === "client",

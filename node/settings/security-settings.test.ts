@@ -90,6 +90,11 @@ test.each(["0123", "no", "1e3", "1.50"])("the password %s stays text", (password
   expect(settings?.files.keystorePassword).toBe(password)
 })
 
+test("a truststore has its own password", () => {
+  const text = "{enabled: true, keystore: n.p12, keystore_password: a, truststore: t.p12, truststore_password: 0123}"
+  expect(encryptionSettings("client", text)?.files).toMatchObject({ keystorePassword: "a", truststorePassword: "0123" })
+})
+
 test.each([
   ["cipher_suites: [TLS_AES_128_GCM_SHA256, SSL_RSA_WITH_RC4_128_MD5]", "cipher_suites SSL_RSA_WITH_RC4_128_MD5"],
   ["accepted_protocols: [TLSv1, TLSv1.2]", "accepted_protocols TLSv1"],

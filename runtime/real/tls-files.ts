@@ -12,8 +12,9 @@ export interface TlsFilesOptions {
   /** The path of a PEM file with the private key, if `keystore` holds only certificates. */
   readonly keyfile?: string
   readonly keystorePassword?: string
-  /** The path of a PEM file with the trusted certificates. If it is absent, the default authorities are trusted. */
+  /** The path of the file with the trusted certificates. If it is absent, the default authorities are trusted. */
   readonly truststore?: string
+  readonly truststorePassword?: string
   /** A cipher list in OpenSSL's notation (cipher-suites.ts). */
   readonly ciphers?: string
   /** The oldest TLS version to accept. */
@@ -89,6 +90,7 @@ function load({
   keyfile,
   keystorePassword,
   truststore,
+  truststorePassword,
   ciphers,
   minVersion = "TLSv1.2",
   maxVersion = "TLSv1.3",
@@ -102,7 +104,7 @@ function load({
     minVersion,
     maxVersion,
     ...(keystorePassword === undefined ? {} : { passphrase: keystorePassword }),
-    ...(truststore === undefined ? {} : { ca: readTruststore(truststore) }),
+    ...(truststore === undefined ? {} : { ca: readTruststore(truststore, truststorePassword) }),
     // Without `dhparam`, a server never selects a DHE suite.
     ...(ciphers === undefined ? {} : { ciphers, dhparam: "auto" }),
   }

@@ -1,21 +1,49 @@
-// Reads a truststore with Java's meaning: every certificate in it is a trust anchor. OpenSSL would follow a chain up to
-// a self-signed root, and so reject everything that an intermediate authority has signed.
+// Reads a PEM or PKCS #12 truststore with Java's meaning: every certificate in it is a trust anchor. OpenSSL would follow
+// a chain up to a self-signed root, and so reject everything that an intermediate authority has signed.
 //
 // TLS servers of Node.js ignore `allowPartialTrustChain`, so each certificate gets OpenSSL's explicit trust settings.
-import { X509Certificate } from "node:crypto"
+import crypto, { X509Certificate } from "node:crypto"
 import { readFileSync } from "node:fs"
+
+/** The function that @types/node does not declare. */
+interface Pkcs12Reader {
+  parsePKCS12(
+    bundle: Buffer,
+    options: { passphrase: string | undefined },
+  ): { certificate: X509Certificate | null; additionalCertificates: X509Certificate[] }
+}
 
 const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]*-----END (TRUSTED )?CERTIFICATE-----/g
 /** The DER of OpenSSL's X509_CERT_AUX that trusts a certificate for serverAuth and clientAuth. */
 const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex")
 
 /** Returns the value of the TLS option `ca`. Throws an Error that names the file and the cause. */
-export function readTruststore(path: string): string[] {
-  const blocks = [...readFileSync(path, "latin1").matchAll(CERTIFICATE)]
-  if (blocks.length === 0)
-    throw new Error(
-      `${path}: the truststore has no PEM certificate. Export those of a PKCS #12 or JKS file with keytool -list -rfc`,
+export function readTruststore(path: string, password?: string): string[] {
+  const content = readFileSync(path)
+  const anchors = content.includes("-----BEGIN") ? pemAnchors(path, content) : pkcs12Anchors(path, content, password)
+  if (anchors.length === 0) throw new Error(`${path}: the truststore has no certificate`)
+  return anchors
+}
+
+function pkcs12Anchors(path: string, content: Buffer, passphrase: string | undefined): string[] {
+  try {
+    const { certificate, additionalCertificates } = (crypto as unknown as Pkcs12Reader).parsePKCS12(content, {
+      passphrase,
+    })
+    return (certificate === null ? additionalCertificates : [certificate, ...additionalCertificates]).map(({ raw }) =>
+      asAnchor(raw),
     )
+  } catch (cause) {
+    throw new Error(
+      `${path}: the truststore is not PEM, and cannot be read as PKCS #12 (${(cause as Error).message}). ` +
+        "Check truststore_password, or export the certificates with keytool -list -rfc",
+      { cause },
+    )
+  }
+}
+
+function pemAnchors(path: string, content: Buffer): string[] {
+  const blocks = [...content.toString("latin1").matchAll(CERTIFICATE)]
   return blocks.map(([block, hasTrustSettings], index) => {
     try {
       const { raw } = new X509Certificate(block)
