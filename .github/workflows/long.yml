@@ -17,24 +17,24 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: node:26-bookworm
+      image: node:26-trixie
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The tests of upgrades check out earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2
+      # This Debian has neither PostgreSQL 15, with which the tests compare results, nor the Java 17 of a real Cassandra.
       - run: |
-          micromamba create --quiet --yes --prefix /opt/python --channel conda-forge "python=$(cat .python-version)" pip
-          echo /opt/python/bin >> "$GITHUB_PATH"
-      # A real Cassandra writes the SSTables to import.
-      - run: apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
+          micromamba create --quiet --yes --prefix /opt/tools --channel conda-forge \
+            "python=$(cat .python-version)" pip postgresql=15 openjdk=17 maven
+          echo /opt/tools/bin >> "$GITHUB_PATH"
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci
       - run: .ci/postgresql .ci/minio npm run test:long
