@@ -154,6 +154,23 @@ export function syncDirectory(disk: Disk, path: string): Promise<void> {
   return completed((done) => disk.syncDirectory(path, done))
 }
 
+/**
+ * Creates the directory if it is missing, and syncs it and its ancestors, which a killed process may have created without
+ * syncing them. The whole path then survives a power loss. Rejects with DiskError.
+ */
+export async function makeDurableDirectory(disk: Disk, path: string): Promise<void> {
+  disk.makeDirectory(path)
+  await syncDirectory(disk, path)
+  for (let child = path; child !== parentOf(child); child = parentOf(child)) {
+    try {
+      await syncDirectory(disk, parentOf(child))
+    } catch (error) {
+      // This user may not list the ancestor, or it is on another file system that is read-only or has no such sync.
+      if (!(error instanceof DiskError) || !["EACCES", "EINVAL", "EROFS"].includes(error.code)) throw error
+    }
+  }
+}
+
 /** Makes the files of a directory durable, with their names and its own. Rejects with DiskError. */
 export async function syncFilesIn(disk: Disk, directory: string, paths: readonly string[]): Promise<void> {
   if (paths.length === 0) return

@@ -12,7 +12,7 @@ import { takenWithDamage } from "./backup-sources.ts"
 import { checkOnNodes, hasLaterFormat } from "./later-formats.ts"
 import { filesOf, sizeOf } from "./s3/format.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
-import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
+import { type AppendFile, type Disk, makeDurableDirectory, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { beginCopy, endCopy, isUnused, partialCopyIn, removeCopy } from "./partial-copy.ts"
 import { withChecksum } from "../../data/support/checked-json.ts"
 import { sizeText } from "../nodetool/text.ts"
@@ -69,7 +69,7 @@ export async function takeBackup(
       await writeWhole(disk, path, Buffer.from(`${JSON.stringify(withChecksum(manifest))}\n`))
     }
     endCopy(disk, directory)
-    await syncDirectory(disk, dirname(directory))
+    await makeDurableDirectory(disk, directory)
     return { bytes: sizeOf(manifest), heldMs, nodes: manifest.nodes.length, gaps: manifest.gaps ?? null }
   } catch (error) {
     if (isOwn()) removeCopy(disk, directory, copy)

@@ -36,10 +36,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 function newProject(): string {
   const project = mkdtempSync(join(folder, "a project-"))
-  writeFileSync(
-    join(project, "package.json"),
-    JSON.stringify({ name: "app" }),
-  )
+  writeFileSync(join(project, "package.json"), JSON.stringify({ name: "app" }))
   onTestFinished(() => rmSync(project, { recursive: true, force: true }))
   return project
 }

@@ -6,12 +6,12 @@
 // 3. Once it has joined, the note is removed, so that the command takes effect only once.
 //
 // After a crash at any point, the next start resumes. No data is deleted.
-import { type Disk, syncDirectory } from "../../runtime/disk.ts"
+import { type Disk, makeDurableDirectory, syncDirectory } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { readIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import { companionOf } from "../support/state-companions.ts"
-import { makeDurableDirectory, readStateFile, writeStateFile } from "../support/state-file.ts"
+import { readStateFile, writeStateFile } from "../support/state-file.ts"
 import { STATE_FILE_NAMES } from "../support/state-files.ts"
 import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"

@@ -1,16 +1,10 @@
 import { expect, test } from "vitest"
 import { CorruptionError } from "../../data/support/bytes.ts"
+import { makeDurableDirectory } from "../../runtime/disk.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import {
-  checkStateFile,
-  decodeStateFile,
-  encodeStateFile,
-  makeDurableDirectory,
-  readStateFile,
-  writeStateFile,
-} from "./state-file.ts"
+import { checkStateFile, decodeStateFile, encodeStateFile, readStateFile, writeStateFile } from "./state-file.ts"
 
 test("survives a round trip, and every corrupt byte or truncation is detected", () => {
   const file = encodeStateFile({ epoch: 3, name: "ä" })

@@ -172,21 +172,6 @@ export function stateFile(disk: Disk, directory: string, name: StateFileName): S
   }
 }
 
-/**
- * Creates the directory, and syncs it and all its ancestors. The whole path then survives a power loss, and so do the
- * state files that a killed process has renamed.
- */
-export async function makeDurableDirectory(disk: Disk, path: string): Promise<void> {
-  disk.makeDirectory(path)
-  await syncDirectory(disk, path)
-  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
-    const parent = path.slice(0, end)
-    await syncDirectory(disk, parent)
-  }
-  const top = path.startsWith("/") ? "/" : "."
-  await syncDirectory(disk, top)
-}
-
 /** Returns the whole file if it is intact, or null if it was never written. */
 function load(disk: Disk, directory: string, name: StateFileName): Buffer | LostStateError | null {
   const path = `${directory}/${name}`

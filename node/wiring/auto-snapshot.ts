@@ -62,7 +62,7 @@ export async function preserveTable(
 ): Promise<void> {
   const taken = new Set(storage.listSnapshots(table.id).map((info) => info.name))
   const described = snapshotTable(schema, table)
-  if (!taken.has(name)) await storage.snapshot(name, [described], { isFlushed: true })
+  if (!taken.has(name)) await storage.snapshot(name, [described], { isFlushed: true, mayCopy: true })
   if (!taken.has(`${name}-unreadable`)) await storage.snapshotQuarantined(`${name}-unreadable`, described)
 }
 

@@ -17,7 +17,7 @@ import {
   type Disk,
   DiskError,
   type DiskLock,
-  parentOf,
+  makeDurableDirectory,
   readWhole,
   syncDirectory,
   syncFile,
@@ -74,7 +74,7 @@ export class DataDirectory {
 
   /** Locks the directory and checks its identity file, or writes one if it is missing. Throws DataDirectoryError. */
   static async open(disk: Disk, path: string, hostId: string, clusterName: string): Promise<DataDirectory> {
-    await makeDirectoryDurably(disk, path)
+    await makeDurableDirectory(disk, path)
     const directory = new DataDirectory(disk, path, takeLock(disk, path))
     try {
       if (disk.exists(directory.identityPath)) checkIdentity(directory, hostId, clusterName)
@@ -179,19 +179,6 @@ export function readIdentity(disk: Disk, path: string): Identity {
     if (!(error instanceof SyntaxError)) throw error
   }
   throw new DataDirectoryError("damaged", `${path} is not a valid identity file for a data directory`)
-}
-
-/**
- * Creates a directory and its parents, and syncs their entries. Otherwise a power loss could remove the directory along
- * with the synced files in it.
- */
-export async function makeDirectoryDurably(disk: Disk, path: string): Promise<void> {
-  // Always sync the direct parent: an earlier process may have created the directory and died before syncing it.
-  const parents = [parentOf(path)]
-  for (let parent = parentOf(path); !disk.exists(parent) && parent !== parentOf(parent); parent = parentOf(parent))
-    parents.push(parentOf(parent))
-  disk.makeDirectory(path)
-  for (const parent of parents.toReversed()) await syncDirectory(disk, parent)
 }
 
 /** Removes an unneeded file and ignores disk errors. A file that remains is cleaned up at the next start. */

@@ -1,9 +1,9 @@
 // Tests a manifest with many tables, which is stored as a base file plus the differences from it.
 import { expect, test, vi } from "vitest"
+import { makeDurableDirectory } from "../../runtime/disk.ts"
 import { withoutTable } from "../tables/table-files.ts"
 import { Machine } from "../testing-machine.ts"
 import { EMPTY_MANIFEST, Manifest, type ManifestState, decode, encode, withTable } from "./manifest.ts"
-import { makeDirectoryDurably } from "./data-directory.ts"
 
 const PATH = "data/manifest"
 type Change = (state: ManifestState) => ManifestState
@@ -24,7 +24,7 @@ function drop(id: number): Change {
 }
 async function opened(machine: Machine): Promise<Manifest> {
   const { disk } = machine.simulation.start(1)
-  await machine.settle(makeDirectoryDurably(disk, "data"))
+  await machine.settle(makeDurableDirectory(disk, "data"))
   return Manifest.open(disk, PATH)
 }
 
