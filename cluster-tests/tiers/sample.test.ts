@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest"
-import { SAMPLE, seedRange } from "./sample.ts"
+import { SAMPLE, TURNS, seedRange } from "./sample.ts"
 import type * as sampleModule from "./sample.ts"
 
 type Sampling = typeof sampleModule
@@ -19,13 +19,16 @@ function load(sample: number | string, allSeeds = ""): Promise<Sampling> {
   return import(`./sample.ts?${sample}`)
 }
 
-test.for(CHOICES)("the samples of %s add up to the full run", async ([, choose, initial]) => {
-  expect(choose(await load(0))).toEqual(initial)
-  expect(choose(await load(5, "1"))).toEqual(ITEMS)
-  const chosen: number[] = []
-  for (const sample of seedRange(0xfffffff, ITEMS.length)) chosen.push(...choose(await load(sample)))
-  expect(new Set(chosen)).toEqual(new Set(ITEMS))
-})
+test.for(CHOICES)(
+  "the samples of %s in which a rotating file runs add up to the full run",
+  async ([, choose, initial]) => {
+    expect(choose(await load(0))).toEqual(initial)
+    expect(choose(await load(5, "1"))).toEqual(ITEMS)
+    const chosen: number[] = []
+    for (const round of seedRange(0xffffff, ITEMS.length)) chosen.push(...choose(await load(round * TURNS + 1)))
+    expect(new Set(chosen)).toEqual(new Set(ITEMS))
+  },
+)
 
 test("a sample cannot name a case that the full run lacks", async () => {
   const { rotated } = await load(0)

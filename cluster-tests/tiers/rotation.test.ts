@@ -1,0 +1,40 @@
+import { matchesGlob } from "node:path"
+import { expect, test } from "vitest"
+import { FILES } from "../checks/repository.ts"
+import { BUGS } from "../planted/bugs.ts"
+import { ALWAYS_RUN, leftOut } from "./rotation.ts"
+
+const TESTS = FILES.filter((file) => file.endsWith(".test.ts"))
+const FIRST = 0xffffffd
+const SAMPLES = [0, 1, 2, 3, 4].map((step) => leftOut(TESTS, FIRST + step, new Set()))
+const ROTATING = [...new Set(SAMPLES.flat())]
+
+test.for([0, 1, 2])("every file runs within three successive samples, from step %i", (step) => {
+  const three = SAMPLES.slice(step, step + 3)
+  expect(ROTATING.filter((file) => three.every((omitted) => omitted.includes(file)))).toEqual([])
+})
+
+test.for([
+  [".slow.test.ts", 1 / 3],
+  [".processes.test.ts", 2 / 3],
+  ["/page/", 2 / 3],
+  ["/containers/", 2 / 3],
+] as const)("each sample leaves out an equal fraction of the rotating files with %s", ([part, fraction]) => {
+  const count = (files: readonly string[]): number => files.filter((file) => file.includes(part)).length
+  expect(count(ROTATING)).toBeGreaterThan(0)
+  for (const omitted of SAMPLES) expect(Math.abs(count(omitted) - fraction * count(ROTATING))).toBeLessThan(1)
+})
+
+test.for([...ALWAYS_RUN, "cluster-tests/local-cluster/main-job.test.ts"])("%s runs in every sample", (pattern) => {
+  expect(TESTS.some((file) => matchesGlob(file, pattern))).toBe(true)
+  expect(ROTATING.filter((file) => matchesGlob(file, pattern))).toEqual([])
+})
+
+test("the tests that catch planted bugs run in every sample", () => {
+  expect(BUGS.filter(({ test: [file] }) => ROTATING.includes(file))).toEqual([])
+})
+
+test("a changed file runs, and does not displace another", () => {
+  const [changed, ...others] = SAMPLES[0]!
+  expect(leftOut(TESTS, FIRST, new Set([changed!]))).toEqual(others)
+})

@@ -1,0 +1,48 @@
+// Chooses the test files that .ci/run leaves out. The files of a rotating tier are dealt into three groups, and the
+// sample decides which groups run.
+//
+// INVARIANT: every file runs in at least one of any three successive samples.
+import { matchesGlob } from "node:path"
+import { BUGS } from "../planted/bugs.ts"
+import { LONGEST_FILES } from "./longest-first.ts"
+import { PROJECTS } from "./projects.ts"
+import { TURNS } from "./sample.ts"
+
+/** How many of its groups each rotating tier runs in one sample. */
+const GROUPS_RUN: Readonly<Record<string, number>> = { slow: 2, processes: 1, page: 1, containers: 1 }
+
+export const ALWAYS_RUN: readonly string[] = [
+  "cluster-tests/upgrades/rolling-upgrade.processes.test.ts",
+  "cluster-tests/containers/image.test.ts",
+  // Stored data.
+  "cluster-tests/stored-data/**",
+  "cluster-tests/s3/later-release.processes.test.ts",
+  "storage/**",
+  // Security.
+  "cluster-tests/security/**",
+  "cluster-tests/backup/admin-token.processes.test.ts",
+  "cluster-tests/clients/{encryption,logins}.processes.test.ts",
+  "cluster-tests/page/{login,query-access,unintended-actions}.test.ts",
+  "cql/scripts/sandbox.slow.test.ts",
+  "runtime/encryption.slow.test.ts",
+]
+
+/** Returns those of `files` that do not run in the sample. A change to a file does not move the others between groups. */
+export function leftOut(files: readonly string[], sample: number, changed: ReadonlySet<string>): string[] {
+  const catchers = new Set(BUGS.map(({ test: [file] }) => file))
+  return Object.entries(GROUPS_RUN).flatMap(([tier, groupsRun]) =>
+    dealingOrder(files.filter((file) => matchesAny(file, PROJECTS[tier]!.include)))
+      .filter((file) => !matchesAny(file, ALWAYS_RUN) && !catchers.has(file))
+      .filter((file, index) => (index + sample) % TURNS >= groupsRun && !changed.has(file))
+      .toSorted(),
+  )
+}
+
+/** The longest files come first, so that each group gets its share of them. */
+function dealingOrder(files: readonly string[]): string[] {
+  return [...new Set([...LONGEST_FILES.filter((file) => files.includes(file)), ...files.toSorted()])]
+}
+
+function matchesAny(file: string, patterns: readonly string[]): boolean {
+  return patterns.some((pattern) => matchesGlob(file, pattern))
+}
