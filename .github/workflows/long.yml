@@ -36,5 +36,5 @@ jobs:
             "python=$(cat .python-version)" pip postgresql=15 openjdk=17 maven
           echo /opt/tools/bin >> "$GITHUB_PATH"
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: npm ci
+      - run: .ci/run --all
       - run: .ci/postgresql .ci/minio npm run test:long
