@@ -11,7 +11,7 @@ import { MACHINE_ENV, ROOT, exitOf, npm, printed, runOnMachine, withClient } fro
 
 const folder = mkdtempSync(join(tmpdir(), "belvedere-install-"))
 const repository = join(folder, "repository")
-const GIT_URL = `git+${pathToFileURL(repository).href}`
+const FROM_GIT = ["--allow-git=root", `git+${pathToFileURL(repository).href}`]
 const TIMEOUT_MS = 900_000
 let tarball: string
 
@@ -67,7 +67,7 @@ async function useCluster(command: string, project: string, signal: NodeJS.Signa
 
 test.each([
   ["a tarball, without install scripts", () => [tarball, "--ignore-scripts"]],
-  ["a git URL", () => [GIT_URL]],
+  ["a git URL", () => FROM_GIT],
 ])(
   "into a project, from %s",
   async (_, args) => {
@@ -80,8 +80,8 @@ test.each([
 
 test.each([
   ["a tarball", () => ["install", "--global", tarball]],
-  ["a git URL", () => ["install", "--global", GIT_URL]],
-  ["a git URL, with --location", () => ["install", "--location=global", GIT_URL]],
+  ["a git URL", () => ["install", "--global", ...FROM_GIT]],
+  ["a git URL, with --location", () => ["install", "--location=global", ...FROM_GIT]],
 ])(
   "globally, from %s",
   async (_, args) => {
