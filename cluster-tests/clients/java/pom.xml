@@ -8,9 +8,8 @@
     <!-- The mapper is an annotation processor, which javac runs only on request. -->
     <maven.compiler.proc>full</maven.compiler.proc>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <!-- The mapper has its older name here, and works on the newer driver. -->
     <driver>4.19.4</driver>
-    <mapper>4.17.0</mapper>
+    <mapper>4.19.3</mapper>
   </properties>
   <dependencies>
     <dependency>
@@ -24,23 +23,15 @@
       <version>${driver}</version>
     </dependency>
     <dependency>
-      <groupId>com.datastax.oss</groupId>
+      <groupId>org.apache.cassandra</groupId>
       <artifactId>java-driver-mapper-runtime</artifactId>
       <version>${mapper}</version>
-      <exclusions>
-        <exclusion><groupId>com.datastax.oss</groupId><artifactId>java-driver-core</artifactId></exclusion>
-        <exclusion><groupId>com.datastax.oss</groupId><artifactId>java-driver-query-builder</artifactId></exclusion>
-      </exclusions>
     </dependency>
     <dependency>
-      <groupId>com.datastax.oss</groupId>
+      <groupId>org.apache.cassandra</groupId>
       <artifactId>java-driver-mapper-processor</artifactId>
       <version>${mapper}</version>
       <scope>provided</scope>
-      <exclusions>
-        <exclusion><groupId>com.datastax.oss</groupId><artifactId>java-driver-core</artifactId></exclusion>
-        <exclusion><groupId>com.datastax.oss</groupId><artifactId>java-driver-query-builder</artifactId></exclusion>
-      </exclusions>
     </dependency>
     <dependency>
       <groupId>at.yawk.lz4</groupId>
