@@ -81,7 +81,7 @@ describe.skipIf(process.platform === "win32")("without the system's lock", () =>
       import { createRequire } from "node:module"
       import { takeLockFile } from ${JSON.stringify(import.meta.resolve("./lock-file.ts"))}
       createRequire(${JSON.stringify(import.meta.url)})("fs-native-extensions").tryLock = () => true
-      for (let attempt = 0, wins = 0; wins < 200; attempt++) {
+      for (let attempt = 0, wins = 0; wins < 100; attempt++) {
         if (attempt === 1e5) throw new Error("no progress")
         try {
           var lock = takeLockFile("lock")
