@@ -2,12 +2,14 @@
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { accountResults } from "./accounts.ts"
 import { BACKUPS_ARCHIVE, BACKUPS_DIALECT, DIALECT_FORMAT, resultsUpTo } from "./backup-formats.ts"
+import { VALUES_ARCHIVE, VALUES_RESULTS } from "./encoded-values.ts"
 import { filledResults } from "./filled-tables.ts"
 import { maintainedResults } from "./maintained-tables.ts"
 import { OUTDATED_RESULTS } from "./outdated-views.ts"
 import { SQL_VIEWS } from "./sql-views.ts"
 import { storedDataOf } from "./stored-data.ts"
 import { BATCH_RESULTS, RESULTS_AFTER_KILL, type Results, movedResults } from "./three-nodes.ts"
+import { CENTRES_ARCHIVE, CENTRES_RESULTS, dataCenterOf } from "./two-centres.ts"
 import { ORDER_RESULTS } from "./unfinished-work.ts"
 import { ROWS_FILE, type ShapeRows } from "./view-shapes.ts"
 
@@ -56,6 +58,8 @@ const CONTENTS: Readonly<Record<string, ArchiveContents>> = {
   "d7e03db3-maintained": { results: { ...Object.fromEntries(maintainedResults(true)), ...DAMAGED_RESULTS } },
   "ad4e9042-filled": { results: Object.fromEntries(filledResults(true)) },
   "ad4e9042-stopped": { results: { "SELECT k, v FROM ks.t": ["1 1"], "SELECT k FROM ks.t WHERE v = 1": ["1"] } },
+  [CENTRES_ARCHIVE]: { results: CENTRES_RESULTS, configure: (node) => ({ dataCenter: dataCenterOf(node) }) },
+  [VALUES_ARCHIVE]: { results: VALUES_RESULTS },
   altering: { results: { ...RESULTS_AFTER_KILL, ...BATCH_RESULTS, ...movedResults("before") } },
   // A node that has not joined cannot be replaced. three-nodes.slow.test.ts removes it.
   joining: { results: movedResults("after"), lost: 2 },

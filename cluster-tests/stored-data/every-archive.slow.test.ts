@@ -63,8 +63,10 @@ test.for(everyNth(CASES, SAMPLE_STEP))("%s opens %s", async ([archive, opening])
   for (const [query, rows] of Object.entries(results)) await expectOnAll(query, rows)
 
   const { node: lastStarted } = cluster.running.at(-1)!
+  const centres = Map.groupBy(cluster.state.nodes, ({ dataCenter }) => dataCenter)
+  const factors = [...centres].map(([name, { length }]) => `'${name}': ${length}`).join(", ")
   for (const statement of [
-    `CREATE KEYSPACE added WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': ${nodes.length}}`,
+    `CREATE KEYSPACE added WITH replication = {'class': 'NetworkTopologyStrategy', ${factors}}`,
     "CREATE TABLE added.t (k int PRIMARY KEY, v int)",
     "INSERT INTO added.t (k, v) VALUES (1, 2)",
   ])

@@ -5,8 +5,18 @@ import { onTestFinished } from "vitest"
 import { run as password } from "../../node/security/password-job.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 import { nodesOf, storedDataOf } from "./stored-data.ts"
+
+/** A cluster keeps its logins, even if its nodes start without the option. The clients then act as the superuser. */
+class ArchivedCluster extends SimulatedCluster {
+  override client(node: number): SimulatedClient {
+    const client = super.client(node)
+    if (this.node(node).parts.logins !== null) Object.assign(client.state, { role: "cassandra" })
+    return client
+  }
+}
 
 /** Starts both nodes on the archive's files, `afterMs` after it was written. */
 export async function open(commit: string, afterMs: number): Promise<SimulatedCluster> {
@@ -24,7 +34,7 @@ export function install(
 ): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
   const nodes = nodesOf(files)
-  const cluster = new SimulatedCluster({
+  const cluster = new ArchivedCluster({
     seed: 1,
     nodes: nodes.length,
     simulation: { bodies: { password } },

@@ -5,8 +5,8 @@
 //   COMMIT-joining   Node 3 is in the switch step of its join. SWITCH_WRITES were written during that step.
 //   2aff1fc-absent   Nodes 1 and 2 have counted ABSENCE_SECONDS for node 3, which lacks MISSED_CHANGES.
 
-/** Releases 0.2.0, 0.4.0, 0.7.0 and 0.8.0. */
-export const THREE_NODE_RELEASES = ["2aff1fc", "2a2e6b22", "ad4e9042", "e9f755d5"]
+/** Releases 0.2.0, 0.4.0, 0.7.0, 0.8.0 and 0.9.0. */
+export const THREE_NODE_RELEASES = ["2aff1fc", "2a2e6b22", "ad4e9042", "e9f755d5", "73487bfe"]
 
 /** The options of a node with logins and permissions. */
 export const LOGINS =

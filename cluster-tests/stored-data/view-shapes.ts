@@ -151,6 +151,10 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
       FROM ks.visits GROUP BY 1, 2 ${SQL}`,
     epoch_buckets: `SELECT shop, seq / 2 * 2 AS bucket, sum(spent) AS total FROM ks.visits GROUP BY 1, 2 ${SQL}`,
   },
+  "73487bfe": {
+    rekeyed: "SELECT * FROM ks.visits WHERE guest IS NOT NULL PRIMARY KEY (guest, shop, seq)",
+    capitals: "SELECT upper(guest) AS name, count(*) AS n FROM ks.visits WHERE guest ~ '^[a-c]' GROUP BY 1",
+  },
 }
 
 export const SHAPE_RELEASES = Object.keys(ADDED)

@@ -3,15 +3,17 @@
 //
 //   node cluster-tests/stored-data/write-three-nodes.ts CHECKOUT COMMIT-KIND.json.gz KIND
 //
-// three-nodes.ts describes the kinds altering, joining and absent, and backup-formats.ts the kind backups. The nodes
-// run on 127.0.0.1 to 127.0.0.3 with the default ports, which must be free.
+// three-nodes.ts describes the kinds altering, joining and absent. backup-formats.ts describes the kind backups,
+// two-centres.ts the kind centres, and encoded-values.ts the kind values. The nodes run on 127.0.0.1 to 127.0.0.3 with the
+// default ports, which must be free.
 import assert from "node:assert"
 import { randomUUID } from "node:crypto"
-import { rmSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { policies } from "cassandra-driver"
 import { BACKUPS_DIALECT, BACKUP_STEPS, PARTIAL_FORMAT } from "./backup-formats.ts"
+import { FLUSHED_VALUES, LOGGED_VALUES } from "./encoded-values.ts"
 import { ReleaseCluster, SETTLE_MS } from "./release-cluster.ts"
 import {
   ALTER_KEYSPACE,
@@ -25,18 +27,24 @@ import {
   SWITCH_WRITES,
   WAIT_FOR_VIEWS,
 } from "./three-nodes.ts"
+import { CENTRES_SCHEMA, EARLY_READINGS, LATE_READINGS, dataCenterOf } from "./two-centres.ts"
 
 interface Kind {
   readonly write: () => Promise<void>
-  readonly nodeArguments?: readonly string[]
+  readonly nodeArguments?: (node: number) => readonly string[]
 }
 
 const TOKEN_FILE = "admin-token"
 const KINDS: Readonly<Record<string, Kind>> = {
-  altering: { write: writeAltering, nodeArguments: [...LOGINS, "--admin-token-file", TOKEN_FILE] },
+  altering: { write: writeAltering, nodeArguments: () => [...LOGINS, "--admin-token-file", TOKEN_FILE] },
   joining: { write: writeJoining },
   absent: { write: writeAbsent },
-  backups: { write: writeBackups, nodeArguments: ["--dialect", BACKUPS_DIALECT] },
+  backups: { write: writeBackups, nodeArguments: () => ["--dialect", BACKUPS_DIALECT] },
+  centres: {
+    write: writeCentres,
+    nodeArguments: (node) => ["--data-center", dataCenterOf(node), "--max-view-backlog-size", "2"],
+  },
+  values: { write: writeValues },
 }
 /** The exit code of a backup that lacks a node, but has every write at QUORUM. */
 const QUORUM_BACKUP = 3
@@ -46,7 +54,13 @@ const kind = KINDS[name]
 if (kind === undefined) throw new Error(`Usage: write-three-nodes.ts CHECKOUT ARCHIVE ${Object.keys(KINDS).join("|")}`)
 const cluster = new ReleaseCluster({
   checkout,
-  nodeArguments: (node) => ["--data", `node${node}`, "--commitlog-segment-size", "1", ...(kind.nodeArguments ?? [])],
+  nodeArguments: (node) => [
+    "--data",
+    `node${node}`,
+    "--commitlog-segment-size",
+    "1",
+    ...(kind.nodeArguments?.(node) ?? []),
+  ],
   preload: import.meta.resolve("./stall-work.ts"),
   client: {
     credentials: { username: "cassandra", password: "cassandra" },
@@ -76,7 +90,11 @@ async function writeAltering(): Promise<void> {
   const token = randomUUID()
   writeFileSync(tokenFile, token, { mode: 0o600 })
   process.env["BELVEDERE_ADMIN_TOKEN"] = token
-  await cluster.start(1, 2, 3)
+  await cluster.start(1)
+  // From 0.9.0 on, a cluster with logins generates a secret, which a joining node needs.
+  const secretFile = join(cluster.directory, "node1/cluster-secret")
+  if (existsSync(secretFile)) process.env["BELVEDERE_CLUSTER_SECRET"] = readFileSync(secretFile, "utf8").trim()
+  await cluster.start(2, 3)
   await cluster.run("all", ...MOVED_KEYSPACE, ...FULL_KEYSPACE, ...CREATE_ROLE, ...WAIT_FOR_VIEWS)
   cluster.nodetoolOnAll("snapshot", "-t", "kept", "ks")
   cluster.belvedere("backup", "backup")
@@ -117,6 +135,25 @@ async function writeBackups(): Promise<void> {
       await setTimeout(SETTLE_MS)
     } else backUp()
   }
+}
+
+async function writeCentres(): Promise<void> {
+  await cluster.start(1, 2, 3)
+  await cluster.run("all", ...CENTRES_SCHEMA, ...EARLY_READINGS)
+  cluster.belvedere("backup", "backup")
+  await killThirdNode()
+  await cluster.run("quorum", ...LATE_READINGS)
+  await setTimeout(SETTLE_MS)
+  await cluster.kill(2, "SIGTERM")
+}
+
+async function writeValues(): Promise<void> {
+  await cluster.start(1, 2, 3)
+  await cluster.run("all", ...FLUSHED_VALUES)
+  cluster.nodetoolOnAll("flush", "ks")
+  cluster.belvedere("backup", "backup")
+  await killThirdNode()
+  await cluster.run("quorum", ...LOGGED_VALUES)
 }
 
 async function killThirdNode(): Promise<void> {
