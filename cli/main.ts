@@ -7,7 +7,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
 import { translateJvmOptions } from "./options/jvm-options.ts"
 import { type ConfigFileOptions, listIgnoredSettings, settingWarnings, withConfig } from "./options/config-file.ts"
-import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
+import { addNodeOptions } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import type { LocalImport } from "./local/start-options.ts"
 import { integer } from "./options/integer-option.ts"
@@ -215,7 +215,6 @@ function addStart(program: Command): void {
         DIALECT_NAMES,
       ),
     )
-    .addOption(viewSemanticsOption())
     .option("--empty", "do not load the sample data set", false)
     .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
     .option("--sstables <path>", "load Cassandra's files into a new cluster, as `import` does; implies --empty")

@@ -127,7 +127,7 @@ describe("frame", () => {
 describe("handshake", () => {
   it("matches the golden file", () => {
     expect(encodeHandshake(HANDSHAKE).toString("hex")).toBe(golden("network-handshake").toString("hex"))
-    expect(readHandshake(golden("network-handshake"), { ...HANDSHAKE, self: 1 })).toEqual({ ...HANDSHAKE, version: 5 })
+    expect(readHandshake(golden("network-handshake"), { ...HANDSHAKE, self: 1 })).toEqual({ ...HANDSHAKE, version: 6 })
   })
 
   it("reports which field does not match", () => {
@@ -135,11 +135,13 @@ describe("handshake", () => {
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterName: "other" }), own)).toBe(
       'cluster name "other", ours is "test"',
     )
-    expect(readHandshake(encodeHandshake(HANDSHAKE, 1), own)).toBe("transport version 1, ours is 5")
-    expect(readHandshake(encodeHandshake(HANDSHAKE, 4, 4), own)).toEqual({ ...HANDSHAKE, version: 4 })
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 4, 4), own)).toBe(
+      "a release too old for a rolling upgrade, with transport version 4",
+    )
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 5, 4), own)).toEqual({ ...HANDSHAKE, version: 5 })
     // The next release is still compatible with this one, but the release after it is not.
-    expect(readHandshake(encodeHandshake(HANDSHAKE, 6, 5), own)).toEqual({ ...HANDSHAKE, version: 6 })
-    expect(readHandshake(encodeHandshake(HANDSHAKE, 7, 6), own)).toBe("transport version 7, ours is 5")
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 7, 6), own)).toEqual({ ...HANDSHAKE, version: 7 })
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 8, 7), own)).toBe("transport version 8, ours is 6")
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "another" }), own)).toBe(
       `cluster id another, ours is ${own.clusterId}`,
     )

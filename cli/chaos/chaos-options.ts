@@ -3,7 +3,6 @@ import { Command, InvalidArgumentError, Option } from "commander"
 import { parseDuration } from "../../node/faults/fault-parser.ts"
 import { commandText, shellWord } from "../local/command-text.ts"
 import { integer } from "../options/integer-option.ts"
-import { viewSemanticsOption } from "../options/node-options.ts"
 import { directoryPath } from "../options/path-option.ts"
 import type { Secrets } from "./findings/secrets.ts"
 import type { FailurePolicy } from "./report/report.ts"
@@ -63,7 +62,6 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .option("--init <path>", "run a CQL script, or a directory of them, before the command")
     .option("--nodes <count>", "number of nodes", integer(MIN_NODES, MAX_NODES), 3)
     .option("--native-port <port>", "client port (default: a free one)", integer(1, 65535 - MAX_NODES))
-    .addOption(viewSemanticsOption())
     .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", addNodeOption)
     .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes", "steer"]))
     .option("--shrink", "stop at the first failing run, and remove the faults that it does not need")

@@ -151,8 +151,7 @@ async function showStatus(data: string): Promise<void> {
   })
 }
 
-/** A cluster of 0.8.0 omits `lastEnd`. */
-function stateText({ state, isPaused, pid, lastEnd = null, stoppedBy }: NodeReport): string {
+function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): string {
   if (stoppedBy !== null) return `failed    process ${pid} rejects clients until it is restarted: ${stoppedBy}`
   if (isPaused) return `paused    process ${pid}`
   if (pid !== null) return `${state.padEnd(8)}  process ${pid}`

@@ -42,7 +42,7 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
       )
       return
     }
-    await (verb === "heal" ? heal(data, rest) : addFault(data, args))
+    await (verb === "heal" ? postCommand(data, "/heal", rest) : addFault(data, args))
   })
 }
 
@@ -51,16 +51,6 @@ async function addFault(data: string, args: readonly string[]): Promise<void> {
     command: args,
   })) as unknown as Fault
   process.stdout.write(`${done ?? `fault ${id}: ${command}`}\n`)
-}
-
-async function heal(data: string, numbers: readonly string[]): Promise<void> {
-  try {
-    await postCommand(data, "/heal", numbers)
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error
-    // A cluster of 0.8.0 lacks that route. Any other repeats its error.
-    await postCommand(data, "/faults", ["heal", ...numbers])
-  }
 }
 
 async function showFaults(data: string): Promise<void> {

@@ -41,9 +41,7 @@ function downOwners({ ring, up }: NodeWatch): string[] {
 /** With three or more addresses, it assumes that a key's replicas have different ones. */
 function servedLevels(watch: NodeWatch): readonly string[] {
   const owners = [...new Set(watch.ring.map(([, owner]) => owner))]
-  // The nodes of 0.8.0 do not report this field.
-  const { notStoring = [] } = watch as Partial<NodeWatch>
-  const down = [...downOwners(watch), ...owners.filter((owner) => notStoring.includes(owner))]
+  const down = [...downOwners(watch), ...owners.filter((owner) => watch.notStoring.includes(owner))]
   const machines = addressCount(owners)
   return machines < 3
     ? levelsOf(owners.length, owners.length - down.length)

@@ -12,7 +12,6 @@ import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { nodeCount, parseSlot } from "./node-count.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { ONLY_SQL_VIEWS } from "../../data/views/view-semantics.ts"
 import { addDataSettingOptions } from "./data-settings.ts"
 import { addDataVolumeOption } from "./data-volume.ts"
 
@@ -147,17 +146,8 @@ function addFeatureOptions(command: Command): void {
     )
     .option("--dynamic-data-masking", "allow columns to be MASKED WITH a function", false)
     .option("--no-materialized-view-extensions", "reject extended views, with Cassandra's messages")
-    .addOption(viewSemanticsOption())
     .option("--no-auto-snapshot", "do not take a snapshot before TRUNCATE or DROP")
     .option("--no-auto-repair", "disable automatic repair")
-}
-
-/** Has no effect. It is accepted so that existing command lines and configuration files keep working. */
-export function viewSemanticsOption(): Option {
-  return new Option("--view-semantics <name>", "has no effect, and accepts only sql").argParser((name) => {
-    if (name.trim().toLowerCase() !== "sql") throw new InvalidArgumentError(ONLY_SQL_VIEWS)
-    return name
-  })
 }
 
 function addRequestOptions(command: Command): void {

@@ -52,14 +52,6 @@ test("a client at QUORUM gets no error under the default profile", async () => {
   expect(runs, error).toMatchObject([{ exitCode: 0, errors: [], findings: [], problems: [] }])
 })
 
-test("--view-semantics accepts only sql", async () => {
-  const { runs, error } = await chaos("--profile", "none", "--view-semantics", "sql", "--", NODE, "-e", "0")
-  expect(runs, error).toMatchObject([{ exitCode: 0, errors: [] }])
-  const refused = await belvedere("chaos", "--view-semantics", "cql", "--", NODE)
-  expect(refused.code).not.toBe(0)
-  expect(refused.error).toContain("Remove the option")
-})
-
 test("the nodes may require TLS", async () => {
   const certificates = makeCertificates()
   onTestFinished(() => certificates.remove())

@@ -4,7 +4,6 @@ import { FoundExpiries } from "../../coordinator/views/fills/found-expiries.ts"
 import { DEFAULT_SIZES } from "../../data/support/internal-sizes.ts"
 import { stopNode } from "../../node/wiring/stop-node.ts"
 import { operate } from "../simulated/members.ts"
-import { downgradeAll } from "../simulated/previous-release.ts"
 import { AT_QUORUM, FillSession, HOURLY, at } from "./fill-session.ts"
 
 const MINUTES = `CREATE MATERIALIZED VIEW k.minutes AS
@@ -173,28 +172,23 @@ test("a row that has outlived all its readings is not listed", async () => {
   expect(await session.listed()).toEqual(before)
 })
 
-test("expiries are recorded once the cluster is upgraded, and earlier buckets are never overwritten", async () => {
+test("a stored record without expiries begins to record them, and earlier buckets are never overwritten", async () => {
   const session = await FillSession.open()
   const { cluster } = session
   await session.fillHours()
-  const releases = await downgradeAll(cluster)
-  const records = () => Object.entries(cluster.node(1).metadata.current().fills)
-  const [[table, { epoch, expiries: _, ...record }]] = records()
-  await cluster.wait(cluster.node(1).metadata.propose({ kind: "fill", table: Number(table), expected: epoch, record }))
   for (const hour of [0, 7]) await session.write("a", hour, 1)
   await session.write("a", 8, 100, "USING TTL 57600")
   await session.write("a", 8.5, 7)
   await session.passTo(10.5)
   await session.write("a", 0.5, 10)
-  expect(await refresh(session)).toContain("until all nodes are upgraded")
-  expect(records()[0]![1]).not.toHaveProperty("expiries")
-  for (const node of [1, 2, 3]) {
-    releases.delete(node)
-    cluster.kill(node)
-    await cluster.restart(node)
-    await cluster.sleep(3000)
-  }
-  await cluster.simulation.run(() => cluster.node(1).metadata.current().isUpgraded, { maxMs: 30_000 })
+  const records = () => Object.entries(cluster.node(1).metadata.current().fills)
+  const [[table, { epoch, expiries: _, ...record }]] = records()
+  await cluster.wait(cluster.node(1).metadata.propose({ kind: "fill", table: Number(table), expected: epoch, record }))
+  // An upgrade restarts the nodes, which forget what they have examined.
+  for (const node of [1, 2, 3]) cluster.kill(node)
+  await cluster.wait(Promise.all([1, 2, 3].map((node) => cluster.startNode(node))))
+  await cluster.sleep(10_000)
+  expect(records()[0]![1]).toHaveProperty("expiries")
   await session.passTo(18.5)
   await session.write("a", 7.5, 10)
   await refresh(session)

@@ -4,7 +4,6 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { runControl } from "../../node/admin/controls.ts"
 import { Machines } from "../simulated/machines.ts"
 import { createTables, firstRows, operate, rowsOf, run, untilMembers } from "../simulated/members.ts"
-import { downgradeAll } from "../simulated/previous-release.ts"
 
 const ROWS = 40
 const SINGLE = { machine: undefined, tokensPerNode: 4 }
@@ -62,13 +61,10 @@ test.for([
 })
 
 test.each([
-  { count: 3, factor: 1, dead: [3], cause: "lost" },
-  { count: 5, factor: 2, dead: [4, 5], cause: "lost" },
-  // The previous release knows no such cause.
-  { count: 3, factor: 1, dead: [3], cause: "file" },
-])("a replacement of $dead at factor $factor is marked as $cause until the loss is accepted", async (each) => {
+  { count: 3, factor: 1, dead: [3] },
+  { count: 5, factor: 2, dead: [4, 5] },
+])("a replacement of $dead at factor $factor is marked as lost until the loss is accepted", async (each) => {
   const { machines, cluster, kill, replace, control, readable } = await start(each.count, each.factor)
-  if (each.cause === "file") await downgradeAll(cluster)
   await kill(...each.dead)
   const left = await readable()
   await replace(...each.dead)
@@ -80,7 +76,7 @@ test.each([
     await expect(run(cluster, 1, text, CONSISTENCY.one)).rejects.toThrow("incomplete")
   expect(await readable()).toEqual(left)
   const { incomplete } = await operate(cluster, 1, "status")
-  expect(incomplete).toContainEqual(expect.objectContaining({ table: "t", cause: each.cause }))
+  expect(incomplete).toContainEqual(expect.objectContaining({ table: "t", cause: "lost" }))
 
   await expect(control(replacements[0]!, "refill")).rejects.toThrow("With --accept-loss")
   for (const node of replacements) await control(node, "refill", "accept-loss")

@@ -25,7 +25,7 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     description:
       "Hints and other background work are sent again while they are on their way, and keep a slow link full.",
     file: "node/wiring/wire-cluster.ts",
-    right: "metadata.current().isUpgraded && members.heartbeats.isReachable(node)",
+    right: "members.heartbeats.isReachable(node)",
     wrong: "false",
     test: [TESTS, "with hints"],
   },

@@ -117,20 +117,6 @@ test("invalid calls are rejected, and a stopped cluster frees its port", async (
   expect(await canBind("127.0.0.1", other.clientOptions.protocolOptions.port)).toBe(true)
 })
 
-test("viewSemantics accepts only sql, which changes nothing", async () => {
-  await expect(startCluster({ viewSemantics: "cql" as "sql" })).rejects.toThrow("Remove the option")
-  const schema = `${SCHEMA.replace("': 3", "': 1")}; CREATE MATERIALIZED VIEW total AS SELECT sum(v) AS v FROM t`
-  const other = await startCluster({ viewSemantics: "sql", schema })
-  const reader = new Client(other.clientOptions)
-  try {
-    const { rows } = await reader.execute("SELECT view_name, semantics FROM system_views.view_status")
-    expect(rows.map((row) => row.values().join(" "))).toEqual(["by_v cql", "total sql"])
-  } finally {
-    await reader.shutdown()
-    await other.stop()
-  }
-})
-
 test("a query that would compute for hours ends at its time limit", async () => {
   const rows = Array.from({ length: 2000 }, (_, k) => `INSERT INTO ks.t (k, v) VALUES (${k}, ${k});`)
   while (rows.length > 0) await cluster.execute(`BEGIN UNLOGGED BATCH ${rows.splice(0, 50).join("")} APPLY BATCH`)

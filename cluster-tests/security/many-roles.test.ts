@@ -1,6 +1,5 @@
 // The creator of a role gets a grant on it. The metadata log must not get all of the creator's grants each time.
 import { expect, test, vi } from "vitest"
-import { downgradeAll } from "../simulated/previous-release.ts"
 import { type SecuredNode, securedNode } from "../simulated/secured-node.ts"
 
 async function loggedBy({ cluster, prepareWith }: SecuredNode, statement: string): Promise<string> {
@@ -21,14 +20,6 @@ test.for(["CREATE ROLE last", "DROP ROLE r1", "GRANT SELECT ON ALL KEYSPACES TO 
     expect(logged).not.toContain("unrelated")
   },
 )
-
-test("during a rolling upgrade, the log gets whole roles, which the previous release can apply", async () => {
-  const node = await securedNode({}, {}, { nodes: 2 })
-  await downgradeAll(node.cluster)
-  const logged = await loggedBy(node, "CREATE ROLE last")
-  expect(logged).toContain('"roles/last"')
-  expect(logged).not.toContain('"regranted"')
-})
 
 test("the name of a role or an identity is limited like a partition key", async () => {
   const { ask } = await securedNode()

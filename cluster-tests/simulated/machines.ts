@@ -3,7 +3,7 @@ import type { Move } from "../../coordinator/cluster/move.ts"
 import { subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { downgradeAll } from "./previous-release.ts"
+import { downgradeAll, withoutAnyUpgrade } from "./previous-release.ts"
 
 export class Machines {
   readonly cluster: SimulatedCluster
@@ -52,9 +52,9 @@ export class Machines {
     await this.until(() => this.cluster.state.move === null && this.cluster.isStable)
   }
 
-  /** Runs `work` as if on the previous release, whose keyspaces ignore machines, and then upgrades the cluster. */
+  /** Runs `work` as if on a release before 0.9.0, whose keyspaces ignore machines, and then upgrades the cluster. */
   async beforeUpgrade<T>(work: () => Promise<T>): Promise<T> {
-    const releases = await downgradeAll(this.cluster)
+    const releases = await downgradeAll(this.cluster, withoutAnyUpgrade)
     const result = await work()
     const nodes = this.cluster.running.map(({ node }) => node)
     this.kill(nodes)

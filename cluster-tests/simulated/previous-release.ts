@@ -1,6 +1,7 @@
 // Makes a simulated cluster behave as it does during a rolling upgrade.
 import { type MockInstance, onTestFinished, vi } from "vitest"
 import { PREVIOUS_RELEASE } from "../../coordinator/cluster/release.ts"
+import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
 import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { RELEASE_OFFSET } from "../../node/members/heartbeats.ts"
@@ -14,7 +15,10 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
  * Restarts a cluster that has been upgraded from the start, as one whose nodes all run the previous release. Returns the
  * release that each node names from then on. A node without an entry runs this release.
  */
-export async function downgradeAll(cluster: SimulatedCluster): Promise<Map<number, number>> {
+export async function downgradeAll(
+  cluster: SimulatedCluster,
+  edit = (state: MetadataState): MetadataState => ({ ...state, release: PREVIOUS_RELEASE }),
+): Promise<Map<number, number>> {
   const nodes = cluster.running.map(({ node }) => node)
   const releases = pretendReleases()
   for (const node of nodes) {
@@ -24,9 +28,7 @@ export async function downgradeAll(cluster: SimulatedCluster): Promise<Map<numbe
   for (const node of nodes) {
     const [disk, directory] = [cluster.simulation.disk(node), `node${node}`]
     const { self, state } = readMembership(disk, directory)!
-    const { release: _, spreadKeyspaces: _spread, ...rest } = state
-    const closed = { ...rest, nodes: state.nodes.map(({ placedOn: _placed, ...member }) => member) }
-    await cluster.wait(writeMembership(disk, directory, { self, state: closed }))
+    await cluster.wait(writeMembership(disk, directory, { self, state: edit(state) }))
     const identity = { ...readIdentity(disk, directory), formatVersion: ROLLING_FORMAT }
     await cluster.wait(writeStateFile(disk, directory, "identity", identity))
   }
@@ -34,6 +36,11 @@ export async function downgradeAll(cluster: SimulatedCluster): Promise<Map<numbe
   await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
   await cluster.simulation.run(() => cluster.isStable)
   return releases
+}
+
+/** The metadata as the releases up to 0.8.0 stored it, which know neither the upgrade gate nor placement on machines. */
+export function withoutAnyUpgrade({ release: _, spreadKeyspaces: _spread, ...state }: MetadataState): MetadataState {
+  return { ...state, nodes: state.nodes.map(({ placedOn: _placed, ...member }) => member) }
 }
 
 /** Keeps every view on its stored plan, as before the gate opens. Returns a function that lets the recompilation begin. */
@@ -54,7 +61,7 @@ export function omitStamps(cluster: SimulatedCluster): MockInstance {
 }
 
 /**
- * A node in the returned map names that release in its heartbeats, and none in its hellos. It sees its peers in the same way,
+ * A node in the returned map names that release in its heartbeats and hellos. It sees its peers in the same way,
  * as nodes of the previous release, so it never opens the gate.
  */
 function pretendReleases(): Map<number, number> {
@@ -71,6 +78,6 @@ function pretendReleases(): Map<number, number> {
 function asSentBy(release: number, message: Buffer): Buffer {
   if (message[0] === VERB.heartbeat) message[ENVELOPE_SIZE + RELEASE_OFFSET] = release
   if (message[0] !== VERB.hello) return message
-  const { release: _, ...hello } = JSON.parse(message.toString("utf8", ENVELOPE_SIZE))
+  const hello = { ...JSON.parse(message.toString("utf8", ENVELOPE_SIZE)), release }
   return Buffer.concat([message.subarray(0, ENVELOPE_SIZE), Buffer.from(JSON.stringify(hello))])
 }

@@ -33,7 +33,7 @@ function formats(cluster: SimulatedCluster, nodes = [1, 2, 3]): number[] {
   return nodes.map((node) => readIdentity(cluster.simulation.disk(node), `node${node}`)!.formatVersion)
 }
 
-async function joinAs(cluster: SimulatedCluster, featureLevel: number | undefined): Promise<unknown> {
+async function joinAs(cluster: SimulatedCluster, featureLevel: number): Promise<unknown> {
   const leader = cluster.running.find(({ metadata }) => metadata.isLeader)!.parts.config
   const { network } = cluster.running.find(({ metadata }) => !metadata.isLeader)!.parts
   const addresses = { listenAddress: "10.0.0.9", nativeAddress: "10.0.0.9" }
@@ -59,7 +59,7 @@ test("the gate opens with the last node, and only then closes the directories to
   await expect(run(cluster, 1, EXTENDED)).rejects.toThrow(
     "The materialized view ks.n requires every node to be upgraded: 10.0.0.3:7000 last ran an older release",
   )
-  expect([cluster.state.release, ...formats(cluster)]).toEqual([undefined, ...Array(3).fill(ROLLING_FORMAT)])
+  expect([cluster.state.release, ...formats(cluster)]).toEqual([PREVIOUS_RELEASE, ...Array(3).fill(ROLLING_FORMAT)])
   await roll(3)
   await run(cluster, 3, EXTENDED)
   expect([cluster.state.release, ...formats(cluster)]).toEqual([RELEASE, ...Array(3).fill(UPGRADED_FORMAT)])
@@ -77,7 +77,7 @@ test("a node that was upgraded and is down keeps the gate closed, because it may
   await roll(2, PREVIOUS_RELEASE)
   await cluster.sleep(30_000)
   await run(cluster, 2, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
-  expect(cluster.state.release).toBeUndefined()
+  expect(cluster.state.release).toBe(PREVIOUS_RELEASE)
 })
 
 test.for(["replaced", "removed"])("the gate opens once a member that never returns is %s", async (fate) => {
@@ -88,7 +88,7 @@ test.for(["replaced", "removed"])("the gate opens once a member that never retur
   const { hostId } = cluster.state.nodes[2]!
   cluster.kill(3)
   await cluster.sleep(30_000)
-  expect(cluster.state.release).toBeUndefined()
+  expect(cluster.state.release).toBe(PREVIOUS_RELEASE)
   if (fate === "replaced") await cluster.wait(start(4, { replace: hostId }))
   else await operate(cluster, 1, "removenode", { host: hostId })
   await cluster.sleep(15_000)
@@ -113,33 +113,23 @@ test("a node applies the upgrade only once its directory is closed to the previo
   expect([cluster.node(2).metadata.current().isUpgraded, ...formats(cluster, [2])]).toEqual([true, UPGRADED_FORMAT])
 })
 
-test.for([
-  ["an older release", PREVIOUS_RELEASE - 1, false, "Either stop all nodes and then start them on"],
-  ["the previous release in an upgraded cluster", PREVIOUS_RELEASE, true, "Upgrade the node"],
-] as const)("a member on %s is shut out until it is upgraded", async ([, release, isUpgraded, advice]) => {
+test("a member on the previous release is shut out of an upgraded cluster until it is upgraded", async () => {
   const { cluster, roll, log } = await startBeforeUpgrade()
-  for (const node of isUpgraded ? [1, 2, 3] : [1, 2]) await roll(node)
+  for (const node of [1, 2, 3]) await roll(node)
   cluster.kill(3)
   await cluster.sleep(10_000)
   const delivered = vi.spyOn(cluster.node(1).parts.metadata, "heartbeat")
-  await roll(3, release)
+  await roll(3, PREVIOUS_RELEASE)
   // The real release would not reject its peers.
   vi.spyOn(cluster.node(3).parts.peerChecks, "isTooOld").mockReturnValue(false)
   await cluster.sleep(15_000)
   expect(delivered.mock.calls.filter(([node]) => node === 3)).toEqual([])
   expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).liveness.isAlive(1)]).toEqual([false, false])
   expect(log.filter((line) => line.startsWith("1: 10.0.0.3:7000 is rejected"))).toEqual([
-    expect.stringContaining(advice),
+    expect.stringContaining("Upgrade the node"),
   ])
   await roll(3)
   await run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
-})
-
-test.for([undefined, PREVIOUS_RELEASE - 1])("a node that names the release %s cannot join", async (release) => {
-  const { cluster, roll } = await startBeforeUpgrade()
-  await roll(1)
-  await cluster.sleep(5000)
-  expect(await joinAs(cluster, release)).toEqual(["refused", expect.stringContaining("runs a release before")])
 })
 
 test("a backup with a view of this release is not restored until the cluster is upgraded", async () => {

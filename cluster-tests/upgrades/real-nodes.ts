@@ -1,7 +1,7 @@
 // Three real nodes whose release a test changes one at a time, with a driver and a load. Needs the git history.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { readFileSync, symlinkSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { Client, type Host, types } from "cassandra-driver"
 import { expect, onTestFailed, onTestFinished } from "vitest"
@@ -47,7 +47,8 @@ export class RealNodes {
     this.#step(`installing ${version}`)
     const page = readFileSync(new URL("../../docs/operations/older-releases.md", import.meta.url), "utf8")
     const [, , commit] = [...page.matchAll(/^\| ([\d.]+) \| (\w+) \|/gm)].find(([, name]) => name === version)!
-    const { path } = this.#directory
+    const path = join(this.#directory.path, version)
+    mkdirSync(path)
     execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(path, "earlier.tar"), commit])
     execFileSync("tar", ["xf", "earlier.tar"], { cwd: path })
     const earlier = join(path, "earlier")
@@ -61,7 +62,10 @@ export class RealNodes {
   /** Starts three nodes with the table ks.t and its view ks.by_v, which Cassandra would accept too. */
   async begin(launcher: string): Promise<void> {
     await this.start(0, launcher, "--begin")
-    for (const index of [1, 2]) await this.start(index, launcher)
+    // A cluster with logins generates a secret, which the joining nodes need.
+    const secretFile = join(this.directoryOf(0), "cluster-secret")
+    const secret = existsSync(secretFile) ? ["--cluster-secret-file", secretFile] : []
+    for (const index of [1, 2]) await this.start(index, launcher, ...secret)
     for (const statement of [
       "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
       "CREATE TABLE ks.t (k int PRIMARY KEY, v int)",

@@ -4,8 +4,6 @@ import { join } from "node:path"
 import { crc32 } from "node:zlib"
 import { expect, test } from "vitest"
 import { PREVIOUS_RELEASE, RELEASE, RELEASE_NAMES } from "../../coordinator/cluster/release.ts"
-import { RealDisk } from "../../runtime/real/real-disk.ts"
-import { ROLLING_FORMAT, readIdentity } from "../../node/support/identity.ts"
 import { LAUNCHER } from "../processes/launcher.ts"
 import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
 import { POLL_OPTIONS, RealNodes } from "./real-nodes.ts"
@@ -57,18 +55,21 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await nodes.expectRows()
 })
 
-test("without extended views, the nodes roll from directories of an early format, and go back only before the last", async () => {
-  const nodes = new RealNodes()
+test("with logins, the nodes roll under load, and go back only before the last", async () => {
+  const nodes = new RealNodes("--authenticator", "PasswordAuthenticator", "--default-superuser")
   const previous = nodes.install(PREVIOUS)
   await nodes.begin(previous)
-  expect(readIdentity(new RealDisk(), nodes.directoryOf(0))!.formatVersion).toBeLessThan(ROLLING_FORMAT)
   const endLoad = nodes.startLoad()
   for (const index of [0, 1]) await nodes.roll(index, LAUNCHER)
   await nodes.client.execute("CREATE TABLE ks.more (k int PRIMARY KEY) WITH default_time_to_live = 86400")
   await nodes.client.execute("INSERT INTO ks.more (k) VALUES (1)")
+  await nodes.client.execute("CREATE ROLE reader", [], { host: nodes.hostOf(0) })
+  await nodes.client.execute("GRANT SELECT ON ks.more TO reader", [], { host: nodes.hostOf(0) })
   for (const verb of ["flush", "compact", "snapshot"]) await nodes.nodetool(0, verb, "ks")
   for (const index of [0, 1]) await nodes.roll(index, previous)
   expect((await nodes.client.execute("SELECT k FROM ks.more", [], { host: nodes.hostOf(0) })).rowLength).toBe(1)
+  for (const host of nodes.client.hosts.values())
+    expect((await nodes.client.execute("LIST ALL PERMISSIONS OF reader", [], { host })).rowLength).toBe(1)
 
   for (const index of [2, 1]) await nodes.roll(index, LAUNCHER)
   expect(nodes.logs.join()).not.toContain(UPGRADED)
@@ -80,11 +81,13 @@ test("without extended views, the nodes roll from directories of an early format
   await nodes.expectRows()
 })
 
-test("a cluster with logins and no secret upgrades without new options, and ends protected", async () => {
+test("an older cluster with logins and no secret upgrades without new options, and ends protected", async () => {
   const nodes = new RealNodes("--authenticator", "PasswordAuthenticator", "--default-superuser")
-  await nodes.begin(nodes.install(PREVIOUS))
+  await nodes.begin(nodes.install("0.8.0"))
+  await Promise.all([0, 1, 2].map((index) => nodes.stop(index)))
+  await Promise.all([0, 1, 2].map((index) => nodes.start(index, LAUNCHER)))
+  await nodes.untilAllUp()
   const endLoad = nodes.startLoad()
-  for (const index of [0, 1, 2]) await nodes.roll(index, LAUNCHER)
   const isProtected = (): boolean[] => nodes.logs.map((log) => log.includes("Other nodes now need the cluster secret"))
   await expect.poll(isProtected, POLL_OPTIONS).toEqual([true, true, true])
   await expect(nodes.start(3, LAUNCHER)).rejects.toThrow("requires the cluster secret")
@@ -118,14 +121,25 @@ test("beside an older release, a node exits before it writes anything, and the c
   await Promise.all([0, 1].map((index) => nodes.start(index, LAUNCHER)))
   // A node that has migrated its directory keeps running beside an old one.
   await nodes.start(2, old)
-  await expect
-    .poll(() => nodes.logs[0], POLL_OPTIONS)
-    .toContain(`${nodes.addressOf(2)}:7000 is rejected: it runs a release before ${PREVIOUS}`)
+  await expect.poll(() => nodes.logs[0], POLL_OPTIONS).toContain("a release too old for a rolling upgrade")
   await nodes.stop(2)
   await nodes.start(2, LAUNCHER)
   await expect.poll(() => nodes.logs.map((log) => log.includes(UPGRADED)), POLL_OPTIONS).toEqual([true, true, true])
   await nodes.untilAllUp()
   await nodes.expectRows()
+})
+
+test("a node exits before it writes anything if its cluster has not finished the upgrade to the previous release", async () => {
+  const nodes = new RealNodes()
+  await nodes.begin(nodes.install(TOO_OLD))
+  await Promise.all([0, 1, 2].map((index) => nodes.stop(index)))
+  // The third node may return on its release, and would then misread what this release logs.
+  const previous = nodes.install(PREVIOUS)
+  await Promise.all([0, 1].map((index) => nodes.start(index, previous)))
+  await nodes.stop(0)
+  const before = checksumsIn(nodes.directoryOf(0))
+  await expect(nodes.start(0, LAUNCHER)).rejects.toThrow(`this node has not finished the upgrade to ${PREVIOUS}`)
+  expect(checksumsIn(nodes.directoryOf(0))).toEqual(before)
 })
 
 function checksumsIn(directory: string): Record<string, number> {

@@ -40,17 +40,6 @@ test("the definitions that Cassandra rejects follow SQL", async () => {
   await expect(semanticsOf(session, `${TOTALS} WITH semantics = 'cql'`)).rejects.toThrow("remove the option")
 })
 
-test("schema changes keep the default that 0.8.0 stored", async () => {
-  const session = await start()
-  const { metadata } = session.cluster.node(1)
-  const { schemaEpoch: expected, schemaDescriptor } = metadata.current()
-  const schema = { ...schemaDescriptor, viewSemantics: "sql" } as const
-  await session.cluster.wait(metadata.propose({ kind: "schema", expected, schema }))
-  expect([await semanticsOf(session, TOTALS), await semanticsOf(session, CASSANDRA)]).toEqual(["sql", "cql"])
-  await session.run("DROP KEYSPACE k")
-  expect(metadata.current().schemaDescriptor.viewSemantics).toBe("sql")
-})
-
 test("DESCRIBE and a restore keep each view's semantics", async () => {
   const session = await start()
   for (const name of ["cql", "sql"]) {
@@ -67,7 +56,6 @@ test("DESCRIBE and a restore keep each view's semantics", async () => {
   for (const step of ["restoretables", "restorerest"])
     await target.wait(runControl(target.node(1).parts, step, new URLSearchParams(), body))
   expect(["cql", "sql"].map((name) => target.table("k", name).view?.semantics)).toEqual([undefined, "sql"])
-  expect(target.state.schema.viewSemantics).toBeUndefined()
 })
 
 test("IS NOT NULL outside the key applies under 'sql', although Cassandra ignores it", async () => {

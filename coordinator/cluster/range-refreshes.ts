@@ -15,7 +15,7 @@ export interface RefreshRange {
 
 /** Numbers of rows. The names are those of columns of system_views.view_jobs. */
 export interface RangeCounts extends Readonly<Record<"checked" | "added" | "corrected" | "left_alone", number>> {
-  /** Why rows were left alone. It is no column, and release 0.8.0 does not set it. */
+  /** Why rows were left alone. It is no column, and stored jobs may lack it. */
   readonly causes?: readonly LeftCause[]
 }
 

@@ -40,10 +40,10 @@ function sharedFraction(snapshot: Snapshot, keyspace: string): number {
 }
 
 function cureOf(snapshot: Snapshot, { name, replication }: KeyspaceDescriptor): string {
-  const { spreadKeyspaces, isUpgraded, nodes } = snapshot
-  if (!spreadKeyspaces.includes(name)) {
+  const { spreadKeyspaces, nodes } = snapshot
+  if (spreadKeyspaces?.includes(name) !== true) {
     const statement = `ALTER KEYSPACE ${quoteIdentifier(name)} WITH replication = ${replicationText(replication)};`
-    return `${isUpgraded ? "To spread them over the machines" : "Once all nodes are upgraded"}, run: ${statement}`
+    return `${spreadKeyspaces === null ? "Once all nodes are upgraded" : "To spread them over the machines"}, run: ${statement}`
   }
   const misplaced = ownersByMachine(snapshot).flatMap((own) =>
     own.filter(({ placedOn }) => placedOn !== own[0]?.placedOn).map(({ node }) => nodeName(nodes, node)),

@@ -482,8 +482,8 @@ class StateSnapshot implements Snapshot {
   get formerReplications(): ReadonlyMap<string, ReplicationOptions> {
     return new Map(Object.entries(this.state.readReplications ?? {}))
   }
-  get spreadKeyspaces(): readonly string[] {
-    return this.state.spreadKeyspaces ?? []
+  get spreadKeyspaces(): readonly string[] | null {
+    return this.state.release === undefined ? null : (this.state.spreadKeyspaces ?? [])
   }
   get schemaDescriptor(): SchemaDescriptor {
     return this.state.schema

@@ -5,26 +5,29 @@ import { Buffer } from "../../runtime/pure.ts"
 import { insert } from "../testing.ts"
 import { decodeHint, decodeHintHeader, encodeHint, encodeHintHeader, encodeSyncMark } from "./hint-file.ts"
 
+const mutation = insert("k", 1, "v", 5)
+const end = 106
+
+function golden(name: string): Buffer {
+  const dump = readFileSync(new URL(`testdata/${name}`, import.meta.url), "utf8")
+  return Buffer.from(dump.replaceAll(/#.*|\s/g, ""), "hex")
+}
+
+test("a new hint file matches its golden dump", () => {
+  const file = Buffer.concat([
+    encodeHintHeader({ node: 2, createdAtMicros: 1_735_689_600_000_000 }),
+    encodeHint(mutation, 7, 1_735_689_600),
+    encodeSyncMark(end, end),
+  ])
+  expect(file.toString("hex")).toBe(golden("hint-file.hex").toString("hex"))
+})
+
 describe.each([
   [1, "hint-file-1.hex"],
   [2, "hint-file.hex"],
 ])("the hint file of version %i", (version, name) => {
-  const mutation = insert("k", 1, "v", 5)
-  const end = 106
-  const file = Buffer.concat([
-    encodeHintHeader({ version, node: 2, createdAtMicros: 1_735_689_600_000_000 }),
-    encodeHint(mutation, 7, 1_735_689_600),
-    ...(version === 1 ? [] : [encodeSyncMark(end, end)]),
-  ])
+  const file = golden(name)
 
-  test("matches its golden dump", () => {
-    const golden = readFileSync(new URL(`testdata/${name}`, import.meta.url), "utf8")
-    const bytes = golden
-      .split("\n")
-      .map((line) => line.replace(/#.*/, "").replaceAll(/\s/g, ""))
-      .join("")
-    expect(file.toString("hex")).toBe(bytes)
-  })
   test("is read back", () => {
     expect(decodeHintHeader(file, () => file)).toEqual({ version, node: 2, createdAtMicros: 1_735_689_600_000_000 })
     expect(decodeHint(file, 24)).toEqual({

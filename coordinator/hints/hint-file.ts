@@ -25,8 +25,8 @@
 // A power loss may keep any blocks of the unsynced end. Invalid bytes are therefore corruption if a later mark covers
 // them, and otherwise the end of the file. Corruption is reported with the record's offset.
 //
-// Versions: 1 has no marks, so every CRC mismatch in a record counts as corruption. It is written until the cluster is
-// upgraded. testdata/hint-file.hex is an annotated example of version 2.
+// Versions: 1 has no marks, so every CRC mismatch in a record counts as corruption.
+// testdata/hint-file.hex is an annotated example of version 2.
 //
 // Drawbacks: after a restart a file is delivered again from its beginning, and mutations are sent even if a later hint
 // overwrites the same cells. At a start, damage that no mark covers looks like a torn end (inherited-file.ts).
@@ -37,7 +37,7 @@ import type { NodeId } from "../../runtime/network.ts"
 
 export const HINT_HEADER_SIZE = 24
 const MAGIC = 0x42564854
-export const HINT_VERSION = 2
+const HINT_VERSION = 2
 export const UNMARKED_VERSION = 1
 const RECORD_HEADER_SIZE = 8
 const RECORD_FIELDS_SIZE = 8
@@ -63,10 +63,10 @@ export interface HintRecord {
   readonly end: number
 }
 
-export function encodeHintHeader(header: HintHeader): Buffer {
+export function encodeHintHeader(header: Omit<HintHeader, "version">): Buffer {
   const bytes = Buffer.alloc(HINT_HEADER_SIZE)
   bytes.writeUInt32BE(MAGIC, 0)
-  bytes.writeUInt16BE(header.version, 4)
+  bytes.writeUInt16BE(HINT_VERSION, 4)
   bytes.writeUInt32BE(header.node, 8)
   bytes.writeBigInt64BE(BigInt(header.createdAtMicros), 12)
   bytes.writeUInt32BE(crc32(bytes.subarray(0, 20)), 20)

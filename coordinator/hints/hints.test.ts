@@ -6,16 +6,15 @@ import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type SimulatedProcess, type Simulation, createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { decodeHint } from "./hint-file.ts"
+import { decodeHint, encodeSyncMark } from "./hint-file.ts"
 import { Hints, type HintsOptions } from "./hints.ts"
-import { RELEASE } from "../cluster/release.ts"
 import { applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
 import { UndeliverableError } from "../requests/failure.ts"
 import { TABLE_ID, deleteRow, insert, testSchema } from "../testing.ts"
 
 const DIRECTORY = "hints"
 
-function metadata(): { readonly source: ClusterMetadata; change(change: Change): void; upgrade(): void } {
+function metadata(): { readonly source: ClusterMetadata; change(change: Change): void } {
   let state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: testSchema(3) })
   for (const node of [1, 2, 3]) {
     state = applyChange(state, {
@@ -42,9 +41,6 @@ function metadata(): { readonly source: ClusterMetadata; change(change: Change):
     change(change) {
       state = applyChange(state, change)
       snapshot = buildSnapshot(state, [], snapshot)
-    },
-    upgrade() {
-      this.change({ kind: "upgrade", release: RELEASE })
     },
   }
 }
@@ -452,7 +448,7 @@ describe("hints", () => {
 
     const file = setting.process.disk.appendFile(path)
     whole[whole.length - 1] = (whole[whole.length - 1] as number) ^ 1
-    file.write(whole)
+    file.write(Buffer.concat([whole, encodeSyncMark(whole.length, whole.length)]))
     file.close()
     setting.restart()
     await setting.pass(2000)
@@ -464,7 +460,6 @@ describe("hints", () => {
   test("that a power loss has torn are not reported as damage, and the synced ones are delivered", async () => {
     for (let seed = 0; seed < 60; seed++) {
       const setting = new Setting({ syncsBeforeAck: true })
-      setting.cluster.upgrade()
       const synced = seed % 2 === 0 ? [] : [insert("k", 0, "synced", 1)]
       for (const mutation of synced) setting.add(mutation)
       void setting.hints.store()
@@ -479,7 +474,6 @@ describe("hints", () => {
 
   test.each([0, 8, 24, 25, 60])("that were synced are reported if byte %i of their file is damaged", async (offset) => {
     const setting = new Setting({ syncsBeforeAck: true })
-    setting.cluster.upgrade()
     setting.add(insert("k", 1, "synced", 1))
     void setting.hints.store()
     await setting.pass(100)
@@ -494,16 +488,6 @@ describe("hints", () => {
     ])
   })
 
-  test("are written in version 1, without sync marks, until the cluster is upgraded", async () => {
-    const setting = new Setting({ syncsBeforeAck: true })
-    const mutation = insert("k", 1, "v", 1)
-    setting.add(mutation)
-    void setting.hints.store()
-    await setting.pass(100)
-    const file = contents(setting, `${DIRECTORY}/2-00000001.hints`)
-    expect([file.readUInt16BE(4), file.length]).toEqual([1, 24 + 16 + mutation.length])
-  })
-
   test.each([1, 2, 3, 4, 5, 6])("of a killed process are synced by the next start (seed %i)", async (seed) => {
     const setting = new Setting()
     const mutation = insert("k", 1, "v", 1)
@@ -516,7 +500,6 @@ describe("hints", () => {
 
   test("that a start has synced are reported if they are damaged later", async () => {
     const setting = new Setting()
-    setting.cluster.upgrade()
     for (const row of [1, 2]) setting.add(insert("k", row, "v", 1))
     await setting.pass(10)
     setting.restart()
@@ -530,7 +513,6 @@ describe("hints", () => {
 
   test.each([1, 2, 3])("that are stored after a failed sync survive a power loss (seed %i)", async (seed) => {
     const setting = new Setting({ syncsBeforeAck: true })
-    setting.cluster.upgrade()
     setting.add(insert("k", 1, "x".repeat(2000), 1))
     setting.process.disk.failNext("sync", "EIO")
     const refused = setting.hints.store()

@@ -21,7 +21,7 @@ import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import { NO_RATE_LIMIT, type RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import type { HintSink } from "../requests/coordinator-deps.ts"
 import { type DeliverHint, HintDelivery } from "./hint-delivery.ts"
-import { HINT_HEADER_SIZE, HINT_VERSION, type HintHeader, UNMARKED_VERSION, decodeHintHeader } from "./hint-file.ts"
+import { HINT_HEADER_SIZE, type HintHeader, UNMARKED_VERSION, decodeHintHeader } from "./hint-file.ts"
 import { settleInherited } from "./inherited-file.ts"
 import { PeerHints, parseHintFileName } from "./peer-hints.ts"
 
@@ -284,9 +284,8 @@ export class Hints implements HintSink {
   #peer(node: NodeId): PeerHints {
     let peer = this.#peers.get(node)
     if (peer === undefined) {
-      const { disk, directory, metadata, sizes = DEFAULT_SIZES } = this.#options
-      const version = (): number => (metadata.current().isUpgraded ? HINT_VERSION : UNMARKED_VERSION)
-      peer = new PeerHints(disk, directory, node, sizes.hintFileBytes, version)
+      const { disk, directory, sizes = DEFAULT_SIZES } = this.#options
+      peer = new PeerHints(disk, directory, node, sizes.hintFileBytes)
       this.#peers.set(node, peer)
     }
     return peer

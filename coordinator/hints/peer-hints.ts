@@ -5,14 +5,7 @@ import { DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/support/bytes.ts"
-import {
-  HINT_HEADER_SIZE,
-  type HintRecord,
-  UNMARKED_VERSION,
-  encodeHint,
-  encodeHintHeader,
-  encodeSyncMark,
-} from "./hint-file.ts"
+import { HINT_HEADER_SIZE, type HintRecord, encodeHint, encodeHintHeader, encodeSyncMark } from "./hint-file.ts"
 
 export interface HintFile {
   readonly path: string
@@ -30,7 +23,7 @@ export interface HintFile {
 interface OpenHints {
   readonly file: AppendFile
   readonly hintFile: HintFile
-  /** False in a file of version 1, after a failed write or sync, and once the file is closed. */
+  /** False after a failed write or sync, and once the file is closed. */
   takesMarks: boolean
 }
 
@@ -56,7 +49,6 @@ export class PeerHints {
   readonly #disk: Disk
   readonly #directory: string
   readonly #fileBytes: number
-  readonly #version: () => number
   #sequence = 1
   /** Whether everything written is durable or covered by a sync that `synced` has already started. */
   #isCovered = true
@@ -67,9 +59,8 @@ export class PeerHints {
   #open: OpenHints | null = null
   readonly #buffer = new ByteWriter(4096)
 
-  /** A file is sealed when it reaches `fileBytes`. `version` returns the format for a new file. */
-  constructor(disk: Disk, directory: string, node: NodeId, fileBytes: number, version: () => number) {
-    this.#version = version
+  /** A file is sealed when it reaches `fileBytes`. */
+  constructor(disk: Disk, directory: string, node: NodeId, fileBytes: number) {
     this.#fileBytes = fileBytes
     this.#disk = disk
     this.#directory = directory
@@ -229,8 +220,7 @@ export class PeerHints {
     const path = `${this.#directory}/${this.node}.refused`
     const file = this.#disk.appendFile(path)
     try {
-      if (file.size === 0)
-        file.write(encodeHintHeader({ version: UNMARKED_VERSION, node: this.node, createdAtMicros: nowMicros }))
+      if (file.size === 0) file.write(encodeHintHeader({ node: this.node, createdAtMicros: nowMicros }))
       file.write(encodeHint(hint.mutation, hint.createdEpoch, hint.writtenAtSeconds))
     } finally {
       file.close()
@@ -246,9 +236,8 @@ export class PeerHints {
   #create(nowMicros: number): OpenHints {
     const path = `${this.#directory}/${hintFileName(this.node, this.#sequence++)}`
     const file = this.#disk.appendFile(path)
-    const version = this.#version()
     try {
-      file.write(encodeHintHeader({ version, node: this.node, createdAtMicros: nowMicros }))
+      file.write(encodeHintHeader({ node: this.node, createdAtMicros: nowMicros }))
     } catch (error) {
       file.close()
       this.#removeQuietly(path)
@@ -257,7 +246,7 @@ export class PeerHints {
     this.bytes += HINT_HEADER_SIZE
     this.#open = {
       file,
-      takesMarks: version !== UNMARKED_VERSION,
+      takesMarks: true,
       hintFile: {
         path,
         createdAtMicros: nowMicros,

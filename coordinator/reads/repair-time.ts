@@ -6,7 +6,6 @@ import { needsProof } from "../../data/schema/needs-proof.ts"
 import { minOf } from "../../data/support/arrays.ts"
 import type { ByteWriter } from "../../data/support/bytes.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { PurgeChecks } from "../requests/coordinator-deps.ts"
 
 const SIZE = 4
@@ -14,14 +13,12 @@ const NO_BOUND = 0xffffffff
 
 /**
  * Returns the command to send for a read whose responses are merged. It asks for the time if it may cause a read repair of a
- * table that purges on proof. A repair with a proof already knows the time, and the previous release rejects the question.
+ * table that purges on proof. A repair with a proof already knows the time.
  */
-export function askingRepairTime(command: ReadCommand, { isUpgraded }: Snapshot): ReadCommand {
+export function askingRepairTime(command: ReadCommand): ReadCommand {
   const { table, omissions, proof } = command
   const repairs = table.kind === "table" && table.options.readRepair !== "NONE" && omissions === undefined
-  return isUpgraded && repairs && proof === undefined && needsProof(table)
-    ? { ...command, wantsRepairTime: true }
-    : command
+  return repairs && proof === undefined && needsProof(table) ? { ...command, wantsRepairTime: true } : command
 }
 
 /** Appends the time if the command asks for it. REQUIRES: the rows have been read, since a deletion that arrives lowers it. */

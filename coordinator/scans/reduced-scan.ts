@@ -168,7 +168,6 @@ export class ReducedScan {
       bounds: [],
       maxLeaves: this.#pieceLeaves,
       maxRows: limit,
-      countsRows: true,
     }
   }
 

@@ -39,8 +39,6 @@ interface ScanHead {
   /** A response ends after this many leaves, or with the leaf in which it has this many rows. */
   readonly maxLeaves: number
   readonly maxRows: number
-  /** Without this, a replica of 0.8.0 omits the count of the rows that it has not sent. */
-  readonly countsRows: true
   /** It also ends after half of this time. */
   readonly timeoutMs: number
 }

@@ -46,8 +46,7 @@ export class WriteRecordPool {
     record.completion = completion
     record.isImport = completion.isImport === true
     record.isSynced = completion.isSynced === true
-    // The previous release does not know the flag.
-    record.skipsSync = completion.skipsSync === true && this.#deps.metadata.current().isUpgraded
+    record.skipsSync = completion.skipsSync === true
     record.beganMicros = completion.origin?.beganMicros ?? this.#deps.clock.nowMicros()
     record.originKind = completion.origin?.kind ?? ORIGIN.request
     record.proofId = completion.origin?.proofId

@@ -131,15 +131,14 @@ export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
 }
 
 /**
- * Returns the constructs in an expression that views add to CQL, change or correct (functions/semantics.ts). If the
+ * Returns the constructs in an expression that views change or correct (functions/semantics.ts). If the
  * expression is invalid under the table's semantics, they are those before the error.
  */
 export function constructsIn(
   node: Selectable,
   table: TableSchema,
-): Record<"additions" | "differences" | "corrections" | "revisions", Set<string>> & { usedZones: Map<string, string> } {
+): Record<"differences" | "corrections" | "revisions", Set<string>> & { usedZones: Map<string, string> } {
   const constructs = {
-    additions: new Set<string>(),
     differences: new Set<string>(),
     corrections: new Set<string>(),
     revisions: new Set<string>(),

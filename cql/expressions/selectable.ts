@@ -313,7 +313,7 @@ export class SelectableCompiler {
         type,
         partName(operand),
       )
-    const ofList = inViews(this.#context, "subscripts of lists", () => listElement(operand, key, termText(node.key)))
+    const ofList = inViews(this.#context, () => listElement(operand, key, termText(node.key)))
     return ofList ?? elementExpression(operand, key, termText(node.key))
   }
 

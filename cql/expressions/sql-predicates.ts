@@ -216,7 +216,7 @@ function ordering(left: Typed, right: Typed, equality: Order, { context }: Opera
   const byKeys = type?.kind === "native" ? revisedOrder(type, context) : null
   if (byKeys !== null) return (a, b) => byKeys(a, 0, a.length, b, 0, b.length)
   if (!referencesDuration(left.type)) return equality
-  return inViews(context, "the order of durations", () => (isDuration(left) ? INTERVAL_ORDER : null))
+  return inViews(context, () => (isDuration(left) ? INTERVAL_ORDER : null))
 }
 
 /** Whether any node is a row such as `(a, b)`. A null in a row is unknown, whereas in a stored tuple it sorts first. */

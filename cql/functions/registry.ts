@@ -263,7 +263,7 @@ function viewOverload(name: FunctionName, args: readonly FunctionArgument[], sit
   return (
     revised(site, construct, among(REVISED_OVERLOADS)) ??
     underSql(site, construct, among(SQL_OVERLOADS)) ??
-    inViews(site, construct, among(ADDED_OVERLOADS)) ??
+    inViews(site, among(ADDED_OVERLOADS)) ??
     withoutFault(site, construct, among(CORRECTED_OVERLOADS))
   )
 }

@@ -12,8 +12,6 @@ export interface SemanticRules {
   readonly differences?: Set<string> | undefined
   /** True where views extend CQL. */
   readonly allowsSql?: boolean | undefined
-  /** If present, collects the names of the overloads that views add to CQL's operators, casts and functions. */
-  readonly additions?: Set<string> | undefined
   /** True where results must be Cassandra's, even if they are wrong (added-overloads.ts). */
   readonly keepsFaults?: boolean | undefined
   /** If present, collects the names of the functions that would have such a fault. */
@@ -47,10 +45,8 @@ export function underSql<T>(rules: SemanticRules, construct: string, find: () =>
 }
 
 /** Returns the result of `find` where views extend CQL, and otherwise null. */
-export function inViews<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
-  const found = rules.allowsSql === true ? find() : null
-  if (found !== null) rules.additions?.add(construct)
-  return found
+export function inViews<T>(rules: SemanticRules, find: () => T | null): T | null {
+  return rules.allowsSql === true ? find() : null
 }
 
 /** Returns the result of `find` where views correct Cassandra's faults, and otherwise null. */

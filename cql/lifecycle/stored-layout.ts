@@ -1,5 +1,6 @@
 // Decides whether a recompiled view can use the rows of the stored one. Every property of a descriptor counts as a part of the
 // stored layout unless it is listed here, so that an unknown difference leads to a rebuild.
+import { RETIRED_FLAGS, type RetiredFlag } from "../../data/schema/view-descriptor.ts"
 import { canonicalJson } from "../../data/support/canonical-json.ts"
 import type {
   ColumnDescriptor,
@@ -25,7 +26,6 @@ const DESCRIPTIVE = [
   "hasListedColumns",
   "order",
   "rules",
-  "hasAddedOperators",
 ] as const
 /** How expressions are evaluated when rows are read. These replace the stored values too, unless results are stored. */
 const EVALUATION = [
@@ -38,7 +38,7 @@ const EVALUATION = [
   "canFail",
   "needsSqlViews",
 ] as const
-const GROUP_EVALUATION = ["callsNative", "sumsDurations"] as const
+const GROUP_EVALUATION = ["callsNative"] as const
 /** What statements and jobs have set since the view was compiled. The stored values stay. */
 const VIEW_STATE = ["maintenance", "longKeys", "needsRebuild", "indexes"] as const
 const TABLE_STATE = [
@@ -115,10 +115,10 @@ function layoutOf(table: TableDescriptor, withEvaluation: boolean): string {
   const stripped = (all: readonly ColumnDescriptor[]): object[] =>
     all.map((each) => (evaluation ? storedPart(each) : each))
   const view = {
-    ...without(table.view, [...DESCRIPTIVE, ...VIEW_STATE, ...(evaluation ? EVALUATION : [])]),
+    ...without(table.view, [...DESCRIPTIVE, ...RETIRED_FLAGS, ...VIEW_STATE, ...(evaluation ? EVALUATION : [])]),
     selected: selected.toSorted(byBase),
     virtual: virtual.toSorted(byBase),
-    ...(groups && { groups: without(groups, evaluation ? GROUP_EVALUATION : []) }),
+    ...(groups && { groups: without(groups, [...RETIRED_FLAGS, ...(evaluation ? GROUP_EVALUATION : [])]) }),
     ...(join && { join: { ...join, columns: stripped(join.columns) } }),
   }
   return canonicalJson({ ...without(table, TABLE_STATE), columns: stripped(columns), view })
@@ -134,7 +134,10 @@ function adopted(old: TableDescriptor, next: TableDescriptor): TableDescriptor {
   const stamped = { ...kept, ...only(next, ["featureLevel"]) }
   if (old.view === null) return stamped
   const replaced = [...DESCRIPTIVE, ...EVALUATION, "groups", "join"] as const
-  const view = { ...without(old.view, replaced), ...only(next.view as ViewDescriptor, replaced) } as ViewDescriptor
+  const view = {
+    ...without(old.view, [...replaced, ...RETIRED_FLAGS]),
+    ...only(next.view as ViewDescriptor, replaced),
+  } as ViewDescriptor
   const columns = old.columns.map(({ id }) => next.columns.find((column) => column.id === id) as ColumnDescriptor)
   return { ...stamped, columns, view }
 }
@@ -169,7 +172,7 @@ function withColumnIdsOf(old: TableDescriptor, next: TableDescriptor): TableDesc
   }
 }
 
-function without<T extends object>(value: T, names: readonly (keyof T)[]): Partial<T> {
+function without<T extends object>(value: T, names: readonly (keyof T | RetiredFlag)[]): Partial<T> {
   return Object.fromEntries(Object.entries(value).filter(([name]) => !names.includes(name as keyof T))) as Partial<T>
 }
 

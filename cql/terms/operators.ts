@@ -41,7 +41,7 @@ export function operationFor(
     revised(rules, name, () => timeOperation(operator, left, right)) ??
     underSql(rules, name, () => sqlOperation(operator, left, right)) ??
     findOperation(operator, left, right) ??
-    inViews(rules, name, () => intervalOperation(operator, left, right)) ??
+    inViews(rules, () => intervalOperation(operator, left, right)) ??
     revised(rules, name, () => (operator === "-" ? jsonSubtraction(left, right) : null))
   const isLocal = found !== null && hasTimeZone(found.type) && ![left, right].some(hasTimeZone)
   return revised(rules, name, () => (isLocal ? { ...found, type: LOCAL_TIMESTAMP } : null)) ?? found
@@ -50,7 +50,7 @@ export function operationFor(
 /** Returns an operation that ignores its second operand, or null if the type cannot be negated. */
 export function negationFor(type: CqlType, rules: SemanticRules): Operation | null {
   const [name, number] = [`-${typeName(type)}`, numericName(type)]
-  if (number === null) return inViews(rules, name, () => intervalNegation(type))
+  if (number === null) return inViews(rules, () => intervalNegation(type))
   return underSql(rules, name, () => sqlNegation(type)) ?? { type, calculate: (value) => negate(value, number) }
 }
 
@@ -63,7 +63,7 @@ export function castFor(from: CqlType, to: CqlType, operand: string, rules: Sema
     ) ??
     revised(rules, name, () => timeCast(from, to) ?? addressCast(from, to)) ??
     underSql(rules, name, () => sqlCast(from, to)) ??
-    inViews(rules, name, () => addedCast(from, to)) ??
+    inViews(rules, () => addedCast(from, to)) ??
     castFunction(from, to, operand)
   )
 }
@@ -102,7 +102,7 @@ export function literalParser(
   const lacksHours = withExplicitHours(constant.text) !== constant.text
   return (
     revised(rules, "interval literals", () => (lacksHours ? parseSqlInterval : null)) ??
-    inViews(rules, "interval literals", () => textParser(type))
+    inViews(rules, () => textParser(type))
   )
 }
 
@@ -124,5 +124,5 @@ export function stringOperandType(
     isTimeType(other) && revised(rules, "literals of times", () => parseSqlTime(term.text, other, fixedZone)) !== null
   // As in PostgreSQL, `at - '...'` subtracts another time, unless the string cannot be one.
   const isSameType = operator === "-" && (/^\d+(?:-\d+-|:)/.test(term.text) || isSpelled())
-  return inViews(rules, "interval literals", () => (!isTime ? null : isSameType ? other : nativeType("duration")))
+  return inViews(rules, () => (!isTime ? null : isSameType ? other : nativeType("duration")))
 }

@@ -183,7 +183,6 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     // A query that was rewritten from a table has that table's results.
     keepsFaults: context.keepsFaults === true || context.tokenTable !== undefined,
     differences: context.differences,
-    additions: context.additions,
     corrections: context.corrections,
     isUnrevised: context.isUnrevised,
     keepsZerosApart: context.keepsZerosApart,

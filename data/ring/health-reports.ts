@@ -35,8 +35,8 @@ export interface Reports {
     readonly release: string
     /** The peers that the node finds ailing. */
     readonly ailing: readonly AilingPeer[]
-    /** The longest delay of its own event loop in the last minute. The previous release does not report it. */
-    readonly lateness?: Lateness | null
+    /** The longest delay of its own event loop in the last minute. */
+    readonly lateness: Lateness | null
   }
   readonly requests: {
     readonly reads: Traffic

@@ -49,7 +49,7 @@ export interface FillRecord {
   readonly listed: readonly ListedInterval[]
   /** A stored record may lack it, until the leader revises the record. */
   readonly sources?: FillSources
-  /** Absent until the cluster is upgraded from release 0.8.0, which recorded none. No bucket is then known to be intact. */
+  /** Absent in a record that was stored before 0.9.0, until it is revised. No bucket is then known to be intact. */
   readonly expiries?: Expiries
   /** The time of the backup that the record comes from, until a view has listed the time since. */
   readonly backupMs?: number

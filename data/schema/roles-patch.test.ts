@@ -30,14 +30,13 @@ function after(start: RolesDescriptor, steps: readonly (readonly [string, string
   }, start)
 }
 
-test("a patch turns the old roles into the new ones, and has no new field before the upgrade", () => {
+test("a patch turns the old roles into the new ones", () => {
   fc.assert(
-    fc.property(STEPS, STEPS, fc.boolean(), (earlier, later, isUpgraded) => {
+    fc.property(STEPS, STEPS, (earlier, later) => {
       const before = after(NO_ROLES, earlier)
       const next = after(before, later)
-      const patch = JSON.parse(JSON.stringify(rolesPatch(before, next, isUpgraded)))
+      const patch = JSON.parse(JSON.stringify(rolesPatch(before, next)))
       expect(patchRoles(before, patch)).toEqual(next)
-      expect(isUpgraded || !("regranted" in patch)).toBe(true)
     }),
   )
 })
@@ -45,7 +44,7 @@ test("a patch turns the old roles into the new ones, and has no new field before
 test("a patch has only the grants that changed", () => {
   const before = withRole(NO_ROLES, withGrant(withGrant(newRole("a"), "kept", ["DROP"]), "old", ["DROP"]))
   const next = withRole(before, withGrant(withoutGrant(before.roles[0]!, "old", ["DROP"]), "new", ["ALTER"]))
-  expect(JSON.stringify(rolesPatch(before, next, true))).toBe(
+  expect(JSON.stringify(rolesPatch(before, next))).toBe(
     '{"changed":[],"regranted":[{"name":"a","changed":[{"resource":"new","permissions":["ALTER"]}],"dropped":["old"]}],"dropped":[],"identities":[]}',
   )
 })

@@ -6,7 +6,7 @@ import type { Grant, PagingKey, RoleDescriptor, RoleIdentity, RolesDescriptor } 
 export interface RolesPatch {
   /** The roles that were added or modified, except those in `regranted`. */
   readonly changed: readonly RoleDescriptor[]
-  /** The roles of which only the grants have changed. 0.8.0 cannot read this field. */
+  /** The roles of which only the grants have changed. */
   readonly regranted?: readonly GrantsPatch[]
   readonly dropped: readonly string[]
   readonly identities: readonly RoleIdentity[]
@@ -24,15 +24,15 @@ interface GrantsPatch {
 
 /**
  * Computes the patch from `before` to `after`. An existing paging key is kept, even when roles are restored from a
- * backup. Unless `isUpgraded` is set, nodes of the previous release can apply the patch.
+ * backup.
  */
-export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor, isUpgraded: boolean = false): RolesPatch {
+export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): RolesPatch {
   const pagingKey = before.pagingKey ?? after.pagingKey
   const { changed: pairs, dropped } = difference(before.roles, after.roles, nameOf)
   const changed: RoleDescriptor[] = []
   const regranted: GrantsPatch[] = []
   for (const [old, role] of pairs) {
-    if (isUpgraded && old !== undefined && areEqual({ ...old, grants: [] }, { ...role, grants: [] })) {
+    if (old !== undefined && areEqual({ ...old, grants: [] }, { ...role, grants: [] })) {
       const grants = difference(old.grants, role.grants, resourceOf)
       regranted.push({ name: role.name, changed: grants.changed.map(([, grant]) => grant), dropped: grants.dropped })
     } else changed.push(role)

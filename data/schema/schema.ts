@@ -265,8 +265,6 @@ export interface SchemaDescriptor {
   readonly keyspaces: readonly KeyspaceDescriptor[]
   /** The id that the next table will get, starting at FIRST_USER_TABLE. */
   readonly nextTableId: TableId
-  /** Has no effect. Releases up to 0.8.0 take the default for new views from it, so schema changes must keep it. */
-  readonly viewSemantics?: "sql"
 }
 
 /** A resolved column. */

@@ -150,11 +150,6 @@ export interface ViewDescriptor extends Revision {
   readonly rules?: 2
   /** Set if the view uses SQL beyond CQL. It decides how the view's stored texts are read. */
   readonly needsSqlViews?: true
-  /**
-   * Set if the view applies an operator or cast to types for which release 0.3.0 lacks it, as in `closed - opened`. Its
-   * texts do not reveal that, so this field makes the view need a later release.
-   */
-  readonly hasAddedOperators?: true
   /** Set if reading a row can raise the error of an expression, so that a stored result needs a column for it. */
   readonly canFail?: true
   /**
@@ -344,8 +339,6 @@ export interface ViewGroups {
   readonly isWhole?: true
   /** Set if lower() and upper() are native. Without it, user-defined ones come first. */
   readonly callsNative?: true
-  /** Set if the view has a sum or average of durations. Its presence excludes the releases that lack them. */
-  readonly sumsDurations?: true
   /**
    * For each sorted call (cql/expressions/sorted-calls.ts) in `selectors` and then `having`: the index in `parts` of the
    * hidden view that computes it, and its index among the aggregates of that view.
@@ -379,6 +372,10 @@ export interface ViewFilter {
 
 /** The rules for nulls, types, rounding and functions. */
 export type ViewSemantics = "cql" | "sql"
+
+/** Properties that a stored view or its groups may have, and that have no effect. */
+export const RETIRED_FLAGS = ["hasAddedOperators", "sumsDurations"] as const
+export type RetiredFlag = (typeof RETIRED_FLAGS)[number]
 
 /** A table, view or column that is dropped at a switch, because the versions that serve reads until then need it. */
 export interface PendingDrop {

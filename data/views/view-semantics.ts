@@ -1,10 +1,6 @@
 // The semantics of a view. Descriptors store only 'sql'.
 import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "../schema/schema.ts"
 
-/** Why a cluster accepts only "sql" for `--view-semantics` and its equivalents. */
-export const ONLY_SQL_VIEWS =
-  "Extended views always follow SQL. Stored views are translated, and keep their columns. Remove the option."
-
 export function semanticsOf(view: ViewDescriptor | null): ViewSemantics {
   return view?.semantics ?? "cql"
 }

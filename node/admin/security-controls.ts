@@ -88,11 +88,8 @@ function replaceGroup(node: NodeParts, name: string, by: readonly CidrGroup[]): 
 }
 
 async function disableLogins(node: NodeParts): Promise<void> {
-  const { metadata, log } = node
-  await commit(node, ({ isUpgraded }) => {
-    if (isUpgraded) return { kind: "disableLogins" }
-    throw new OperationError(`Every node must be upgraded first: ${metadata.upgradeObstacle() ?? "try again"}`)
-  })
+  const { log } = node
+  await commit(node, () => ({ kind: "disableLogins" }))
   log.warn("The cluster no longer requires logins: at its next start, each node follows its options")
 }
 

@@ -21,7 +21,7 @@ export interface NodeFaults {
   /** The offset of the wall clock, and the total time by which both clocks were advanced (see movable-clock.ts). */
   readonly clock: { readonly wallMs: number; readonly advancedMs: number }
   readonly replies: readonly ReplyRule[]
-  /** Each is "keyspace.view", or "*" for all views. Absent if none lags, because nodes before 0.8.0 reject the field. */
+  /** Each is "keyspace.view", or "*" for all views. Absent if none lags. */
   readonly laggingViews?: readonly string[]
 }
 

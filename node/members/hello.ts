@@ -10,8 +10,8 @@ export interface Hello {
   readonly hostId: string
   /** The sender's internode address and port. */
   readonly endpoint: string
-  /** The number of the sender's release. The previous release sends it only in heartbeats. */
-  readonly release?: number
+  /** The number of the sender's release. */
+  readonly release: number
   /**
    * The latest runs (starts of the node, see disk-age.ts) on the sender's disk. The last one is the running process.
    */

@@ -9,8 +9,7 @@ export const LATE_MS = 500
 /** The flags of a heartbeat that concern health. heartbeats.ts has the others. */
 export const HEALTH_FLAG = {
   cannotStore: 2,
-  /** Always set. Without it, the previous release would not read the fields of link-meter.ts. */
-  metered: 8,
+  // 8 is retired.
   slowDisk: 16,
   /** The sender has marked the receiver as down, or has lost heartbeats from it since the last of its own. */
   unheard: 32,

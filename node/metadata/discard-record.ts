@@ -53,10 +53,7 @@ export async function openDiscardRecord<Data>(
   return commit
 }
 
-/**
- * REQUIRES: the log has saved the entry as committed, and the
- * cluster is upgraded, because 0.8.0 ignores the file.
- */
+/** REQUIRES: the log has saved the entry as committed. */
 export function recordDiscard(disk: Disk, directory: string, { index, term }: EntryId): Promise<void> {
   return writeStateFile(disk, directory, NAME, { index, term })
 }

@@ -36,7 +36,7 @@ export class ProtectionFollower {
 
   start(): void {
     this.#deps.metadata.subscribe((now, before) => {
-      if (now.protection !== before.protection || now.isUpgraded !== before.isUpgraded) void this.follow()
+      if (now.protection !== before.protection) void this.follow()
     })
     void this.follow()
   }
@@ -75,8 +75,8 @@ export class ProtectionFollower {
 
   async #report(): Promise<void> {
     const { metadata, self, secret, random, level, disabledEpoch } = this.#deps
-    const { isUpgraded, nodes, protection, epoch } = metadata.current()
-    if (!isUpgraded || !nodes.has(self)) return
+    const { nodes, protection, epoch } = metadata.current()
+    if (!nodes.has(self)) return
     const holdsPending = !secret.hasCertificates && secret.value !== null && secret.value === pendingSecret(protection)
     const holdsSecret = secret.isRequired || holdsPending
     const report: ProtectionReport = {

@@ -91,7 +91,6 @@ const REQUESTS: Readonly<Record<string, Convert>> = {
   user_defined_functions_fail_timeout: duration("--function-timeout", [1, 60_000]),
   dynamic_data_masking_enabled: flag({ yes: "--dynamic-data-masking" }),
   materialized_view_extensions_enabled: flag({ no: "--no-materialized-view-extensions" }),
-  view_semantics: text("--view-semantics"),
   read_request_timeout: duration("--read-timeout", TIMEOUT_RANGE),
   range_request_timeout: duration("--range-timeout", TIMEOUT_RANGE),
   write_request_timeout: duration("--write-timeout", TIMEOUT_RANGE),

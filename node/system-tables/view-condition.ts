@@ -9,9 +9,10 @@ import type { TableSchema, ViewDescriptor, Schema } from "../../data/schema/sche
 import { isCassandraView } from "../../cql/views/plan/cassandra-views.ts"
 
 const INCOMPLETE = "INCOMPLETE 'export this view with DESCRIBE'"
+import type { RetiredFlag } from "../../data/schema/view-descriptor.ts"
 
 /** The properties that the exported statement reproduces. Any other, including a future one, makes it incomplete. */
-const EXPORTED: ReadonlySet<string> = new Set<keyof ViewDescriptor>([
+const EXPORTED: ReadonlySet<string> = new Set<keyof ViewDescriptor | RetiredFlag>([
   "baseTable",
   "includeAllColumns",
   "whereClause",

@@ -1,5 +1,5 @@
 // Runs the steps of load-steps.ts on any node. A step can take hours, so a node answers "pending" after a few seconds,
-// and the caller repeats its request. REQUIRES: the cluster supports "loadPeers".
+// and the caller repeats its request.
 import { type CallDeps, Calls } from "../../coordinator/requests/calls.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"

@@ -21,9 +21,9 @@ import { isEndpoint } from "../endpoint.ts"
 import type { NodeId } from "../network.ts"
 
 /** The version of the internode protocol. Every release raises it, so that a later one can refuse this one by its handshake. */
-export const TRANSPORT_VERSION = 5
-/** The version of the previous release. Older ones have it too, and only their heartbeats tell them apart. */
-const OLDEST_VERSION = 4
+export const TRANSPORT_VERSION = 6
+/** The version of the previous release. */
+const OLDEST_VERSION = TRANSPORT_VERSION - 1
 /** A real handshake is short, so a longer message cannot come from a Belvedere node. */
 export const MAX_HANDSHAKE_SIZE = 4096
 /** The WebSocket close code for a rejected handshake. The close reason explains why. */
@@ -73,8 +73,8 @@ export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true):
   const [, version, sentName, self, hostId, incarnation, clusterId, address, port, oldest = version] =
     fields as unknown[]
   if (!isCount(version) || !isCount(oldest)) return "a malformed handshake"
-  const isCompatible = version >= OLDEST_VERSION && oldest <= TRANSPORT_VERSION
-  if (!isCompatible) return `transport version ${version}, ours is ${TRANSPORT_VERSION}`
+  if (version < OLDEST_VERSION) return `a release too old for a rolling upgrade, with transport version ${version}`
+  if (oldest > TRANSPORT_VERSION) return `transport version ${version}, ours is ${TRANSPORT_VERSION}`
   if (typeof sentName !== "string" || typeof hostId !== "string" || !isCount(self) || !isCount(incarnation))
     return "a malformed handshake"
   if (typeof clusterId !== "string" || typeof address !== "string" || !isCount(port)) return "a malformed handshake"

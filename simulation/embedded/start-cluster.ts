@@ -19,7 +19,6 @@ export type {
   WorkloadStep,
 } from "../public-types.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
-import { ONLY_SQL_VIEWS } from "../../data/views/view-semantics.ts"
 
 export { type LiveChange, type LiveUpdate, type SubscribeOptions, subscribe } from "./subscribe.ts"
 
@@ -29,8 +28,6 @@ export interface ClusterOptions {
   readonly nodes?: number
   /** The CQL dialect: "cassandra-5" (the default), "cassandra-6" or "scylla". */
   readonly dialect?: DialectName
-  /** @deprecated It has no effect, because extended views always follow SQL. */
-  readonly viewSemantics?: "sql"
   /** CQL statements, separated by semicolons, to execute once the nodes are up. */
   readonly schema?: string
   /** Enables the log that `activity()` returns. This traces every statement. Defaults to false. */
@@ -109,15 +106,12 @@ export async function startCluster({
   schema = "",
   activity = false,
   dialect,
-  viewSemantics = "sql",
   ...others
 }: ClusterOptions = {}): Promise<EmbeddedCluster> {
   checkNodeVersion()
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
     throw new RangeError("nodes: expected a whole number from 1 to 50")
-  // oxlint-disable-next-line typescript/no-unnecessary-condition -- JavaScript may pass anything.
-  if (viewSemantics !== "sql") throw new RangeError(`viewSemantics: ${ONLY_SQL_VIEWS}`)
   const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name })
   try {
     const places = await call<[{ address: string; port: number }]>("begin")

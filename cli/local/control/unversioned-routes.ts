@@ -8,51 +8,10 @@
 // A POST responds with {"done": "…"} when the operation has finished.
 import { type ClusterWatch, watchCluster } from "../cluster-watch.ts"
 import { clusterCommandText } from "../command-text.ts"
-import { resetCluster, snapshotCluster } from "./cluster-actions.ts"
-import { argumentList, changeFaults, faultsOf, heal } from "./fault-actions.ts"
-import { addNode, commandNode, reportNode } from "./node-actions.ts"
+import { argumentList, faultsOf, heal } from "./fault-actions.ts"
 import { type Route, done } from "./route.ts"
 
 const LOG_WAIT_MS = 5000
-
-/** The commands of 0.8.0 call these in place of the routes under /v1/. */
-export const DUPLICATE_ROUTES: readonly Route[] = [
-  {
-    method: "GET",
-    path: "/nodes",
-    handle: async ({ cluster }) => ({ nodes: await Promise.all(cluster.nodes.map(reportNode)) }),
-  },
-  {
-    method: "POST",
-    path: "/nodes",
-    ignoresBody: true,
-    handle: async (context) => done(context, await addNode(context.cluster)),
-  },
-  {
-    method: "POST",
-    path: "/nodes/{node}/{verb}",
-    ignoresBody: true,
-    handle: async (context) => done(context, await commandNode(context, context.parameters["verb"] as string)),
-  },
-  { method: "GET", path: "/faults", handle: async ({ cluster }) => ({ faults: faultsOf(cluster) }) },
-  {
-    method: "POST",
-    path: "/faults",
-    handle: async (context) => done(context, await changeFaults(context.cluster, context.body)),
-  },
-  {
-    method: "POST",
-    path: "/reset",
-    ignoresBody: true,
-    handle: async (context) => done(context, await resetCluster(context.cluster)),
-  },
-  {
-    method: "POST",
-    path: "/snapshots/{name}",
-    ignoresBody: true,
-    handle: async (context) => done(context, await snapshotCluster(context, context.parameters["name"] as string)),
-  },
-]
 
 export const UNVERSIONED_ROUTES: readonly Route[] = [
   {

@@ -125,7 +125,7 @@ export class OpenBuckets {
     const snapshot = this.#deps.metadata.current()
     const view = fillingViewOf(snapshot.schema, this.#table)
     if (view === null || !hasKnownLifetime(snapshot, view)) return Infinity
-    // A rolling upgrade must not list buckets, so until its end the default TTLs decide, as on the other nodes.
+    // An upgrade must not list buckets, so the default TTLs decide until the record has expiries.
     const losses = lossesOf(snapshot, view, nowMs).filter(
       ({ fromMs, cause }) => fromMs < closedMs && cause !== "unrecorded",
     )

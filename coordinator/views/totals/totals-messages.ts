@@ -44,8 +44,6 @@ export interface SumRequest {
   readonly positions: readonly number[]
   /** Only the groups whose names begin with this are wanted. */
   readonly prefix: GroupName
-  /** Without this, a replica of 0.8.0 omits the causes of failures (failure-counts.ts). */
-  readonly wantsCauses: true
 }
 
 export type TotalsRequest = RequestHead & (HashRequest | SumRequest)

@@ -11,7 +11,6 @@ import { rowsTable } from "../../../data/schema/shown-table.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { isAddition } from "../../functions/registry.ts"
-import { isDuration } from "../../functions/sort-order.ts"
 import { compileHaving } from "../../select/run/select-having.ts"
 import { SelectableCompiler } from "../../expressions/selectable.ts"
 import { needsSqlTyping } from "../../expressions/sql-types.ts"
@@ -65,16 +64,12 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
     .flatMap((node) => (node.kind === "function" && isAddition(node.name) ? [node.name.name] : []))
   // Without the flag, the stored view would call the user-defined function.
   const needsSqlViews = isSqlTyped || additions.some((name) => userFunctions.includes(name))
-  const sumsDurations = compiler.aggregates.some(
-    ({ function: { name, argumentTypes } }) => /^(sum|avg)\b/.test(name) && argumentTypes.some(isDuration),
-  )
   const groups: ViewGroups = {
     columns,
     selectors: [...key.map(({ name }) => quoteIdentifier(name)), ...values.map(({ text }) => text)],
     ...(having.length === 0 ? {} : { having: havingText(layout.having) }),
     ...(layout.isWhole ? { isWhole: true } : {}),
     ...(additions.length === 0 ? {} : { callsNative: true }),
-    ...(sumsDurations ? { sumsDurations } : {}),
   }
   return { ...rows, view: { ...(rows.view as ViewDescriptor), groups, ...(needsSqlViews ? { needsSqlViews } : {}) } }
 }

@@ -4,7 +4,7 @@ import { conditionColumn } from "../../../data/entries/view-shape.ts"
 import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { isSqlExpression, nodesIn } from "../../terms/expression-tree.ts"
-import { compilesAsCql, constructsIn } from "../../expressions/computation.ts"
+import { compilesAsCql } from "../../expressions/computation.ts"
 import { Join } from "../plan/join.ts"
 import { havingConditions } from "../place/groups.ts"
 import type { Layout } from "../place/layout.ts"
@@ -19,19 +19,14 @@ export function withFeatureLevel(
   schema: Schema,
 ): TableDescriptor[] {
   const stored = parts.flatMap((part) => storedExpressions(part, schema))
-  const hasAdditions = stored.some(
-    ({ node, condition = node, table }) => constructsIn(condition, table).additions.size > 0,
-  )
   const isNeeded =
-    hasAdditions ||
     isSql ||
     needsSqlViews(layout) ||
     from.view?.needsSqlViews === true ||
     parts.some((part) => conditionColumn(part) !== null) ||
     !stored.every(({ node, table }) => compilesAsCql(node, table))
   if (!isNeeded) return parts
-  const flags = { needsSqlViews: true, ...(hasAdditions ? ({ hasAddedOperators: true } as const) : {}) } as const
-  return parts.map((part) => ({ ...part, view: { ...(part.view as ViewDescriptor), ...flags } }))
+  return parts.map((part) => ({ ...part, view: { ...(part.view as ViewDescriptor), needsSqlViews: true } }))
 }
 
 /** Returns true for a condition that has to be compiled as an expression, because no ViewFilter can state it. */

@@ -91,7 +91,7 @@ export function asCopy(
   }))
 }
 
-/** The inverse of `asCopy`. It also accepts a copy of the previous release whose tables are parts of the visible view. */
+/** The inverse of `asCopy`. It also accepts a copy from before 0.9.0, whose tables are parts of the visible view. */
 export function asVisible(version: Version, owner: TableDescriptor): TableDescriptor[] {
   const root = version[0] as TableDescriptor
   return version.map((table) => {
