@@ -1,10 +1,13 @@
 // The placement of replicas on machines that run several nodes.
 import { expect, test } from "vitest"
 import { machineOf } from "../../coordinator/cluster/machines.ts"
+import { PREVIOUS_RELEASE } from "../../coordinator/cluster/release.ts"
+import { applyChange } from "../../coordinator/cluster/snapshot.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { Machines } from "../simulated/machines.ts"
 import { createTables, firstRows, operate, rowsOf, run } from "../simulated/members.ts"
+import { downgradeAll } from "../simulated/previous-release.ts"
 
 const ROWS = 60
 const ONE_RACK = { rack: "rack1", tokensPerNode: 4 }
@@ -18,7 +21,7 @@ async function start(sizes: readonly number[], config: Partial<NodeConfig> = ONE
   return { machines, groups, cluster: machines.cluster }
 }
 
-/** Starts a cluster whose keyspace was created during a rolling upgrade, which has then ended. */
+/** Starts a cluster whose keyspace was created before its first upgrade. */
 async function startUpgraded(sizes: readonly number[], config?: Partial<NodeConfig>) {
   const started = await start(sizes, config)
   const { cluster, machines } = started
@@ -75,7 +78,7 @@ test("QUORUM works for every key without any one of three machines", async () =>
   await expectQuorums(machines, groups)
 })
 
-test("a keyspace of the previous release moves with the statement that status gives, and not before", async () => {
+test("a keyspace from before 0.9.0 moves with the statement that status gives, and not before", async () => {
   const { machines, groups, cluster, before } = await startUpgraded([3, 3, 3])
   expect(before.state).not.toHaveProperty("spreadKeyspaces")
   expect(before.warnings).toEqual([expect.stringContaining("Once all nodes are upgraded, run: ALTER KEYSPACE ks")])
@@ -96,7 +99,7 @@ test("a keyspace of the previous release moves with the statement that status gi
 test.each([
   { undo: "abortreplication", altered: SIMPLE },
   { undo: "ALTER KEYSPACE", altered: SIMPLE.replace("3", "4") },
-])("$undo returns a keyspace of the previous release to its former replicas", async ({ undo, altered }) => {
+])("$undo returns a keyspace from before 0.9.0 to its former replicas", async ({ undo, altered }) => {
   const { machines, groups, cluster, before } = await startUpgraded([2, 2, 2])
   const down = groups[2]!.slice(1)
   machines.kill(down)
@@ -112,10 +115,64 @@ test.each([
   expect(await warningsOf(machines)).toEqual([expect.stringContaining("ALTER KEYSPACE ks")])
 })
 
+/** Starts to spread `ks`, beside the keyspace `empty`. The movement stays in its copy step until `down` is started. */
+async function startSpreading(isRolling = false) {
+  const { machines, groups, cluster } = await start([2, 2, 2])
+  const create = async (): Promise<void> => {
+    await createTables(cluster, 3, isRolling ? 0 : ROWS)
+    await run(cluster, 1, `CREATE KEYSPACE empty WITH replication = ${SIMPLE}`)
+  }
+  if (isRolling) {
+    await create()
+    await settle(machines)
+    const state = { ...cluster.state, release: PREVIOUS_RELEASE, spreadKeyspaces: [] }
+    await downgradeAll(cluster, () => state)
+  } else await machines.beforeUpgrade(create)
+  const [before, down] = [replicasOf(machines), groups[2]!.slice(1)]
+  machines.kill(down)
+  await cluster.sleep(15_000)
+  await run(cluster, 1, `ALTER KEYSPACE ks WITH replication = ${SIMPLE}`)
+  return { machines, cluster, before, down }
+}
+
+test("a keyspace without tables is spread beside one whose data is moving", async () => {
+  const { machines, cluster, before, down } = await startSpreading()
+  await run(cluster, 1, `ALTER KEYSPACE empty WITH replication = ${SIMPLE}`)
+  expect([cluster.state.move?.step, replicasOf(machines)]).toEqual(["copy", before])
+  await machines.start(down)
+  expect([fewestMachines(machines), fewestMachines(machines, "empty"), await warningsOf(machines)]).toEqual([3, 3, []])
+  for (const table of ["t", "by_v"]) await cluster.converged("ks", table, 0)
+})
+
+test("an abort reverts only the keyspace whose data is moving", async () => {
+  const { machines, cluster, before, down } = await startSpreading()
+  await run(cluster, 1, `ALTER KEYSPACE empty WITH replication = ${SIMPLE}`)
+  await operate(cluster, 1, "abortreplication")
+  await machines.start(down)
+  expect([replicasOf(machines), cluster.state.spreadKeyspaces]).toEqual([before, ["empty"]])
+})
+
+test("beside nodes of 0.9.0, a keyspace without tables waits for the movement", async () => {
+  const { machines, cluster, before, down } = await startSpreading(true)
+  const alterEmpty = () => run(cluster, 1, `ALTER KEYSPACE empty WITH replication = ${SIMPLE}`)
+  await expect(alterEmpty()).rejects.toThrow("Cannot alter RF while some endpoints are not in normal state")
+  expect(replicasOf(machines)).toEqual(before)
+
+  // An entry that 0.9.0 has logged must give every member the same state.
+  const { state } = cluster
+  const logged = { kind: "schema", expected: state.schemaEpoch, schema: state.schema, spreads: "empty" } as const
+  expect(applyChange(state, logged)).toMatchObject({ spreadingKeyspace: "empty", spreadKeyspaces: ["empty", "ks"] })
+  expect(applyChange(state, logged).readReplications).toEqual({})
+
+  await machines.start(down)
+  await alterEmpty()
+  expect(await warningsOf(machines)).toEqual([])
+})
+
 test.each([
   { shape: "one machine", sizes: [5], config: ONE_RACK },
   { shape: "one node per machine", sizes: [1, 1, 1, 1, 1], config: { ...ONE_RACK, machine: undefined } },
-])("$shape has the replicas that the previous release chose", async ({ sizes, config }) => {
+])("$shape has the replicas that the releases before 0.9.0 chose", async ({ sizes, config }) => {
   const { machines, cluster, before } = await startUpgraded(sizes, config)
   await run(cluster, 1, `CREATE KEYSPACE later WITH replication = ${SIMPLE}`)
   await run(cluster, 1, `ALTER KEYSPACE ks WITH replication = ${SIMPLE}`)

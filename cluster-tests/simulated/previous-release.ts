@@ -11,6 +11,8 @@ import { writeStateFile } from "../../node/support/state-file.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
+const { send } = SimulatedNetwork.prototype
+
 /**
  * Restarts a cluster that has been upgraded from the start, as one whose nodes all run the previous release. Returns the
  * release that each node names from then on. A node without an entry runs this release.
@@ -66,7 +68,6 @@ export function omitStamps(cluster: SimulatedCluster): MockInstance {
  */
 function pretendReleases(): Map<number, number> {
   const releases = new Map<number, number>()
-  const { send } = SimulatedNetwork.prototype
   const spy = vi.spyOn(SimulatedNetwork.prototype, "send").mockImplementation(function (to, lane, bytes) {
     const release = releases.get(this.machine) ?? (releases.has(to) ? PREVIOUS_RELEASE : null)
     return send.call(this, to, lane, release === null ? bytes : asSentBy(release, Buffer.from(bytes)))

@@ -4,10 +4,12 @@
 // keyspace is spread if it was created after the upgrade gate opened, or once an ALTER KEYSPACE has asked for it. That is
 // a property of this cluster's ring and not of the schema, so a backup does not carry it to another cluster.
 //
-// INVARIANT: the replicas of a keyspace with tables change only through a move (moves.ts).
+// INVARIANT: the replicas of a keyspace with tables change only through a move (moves.ts). No schema change affects the former
+// replication of a keyspace whose data is moving.
 import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import type { Epoch, KeyspaceSchema, SchemaDescriptor } from "../../data/schema/schema.ts"
 import { ownValue } from "../../data/support/own-value.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { Ownership } from "./move.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 
@@ -17,7 +19,7 @@ export interface Replications extends Pick<Ownership, "readReplications"> {
   readonly replicationEpochs: Readonly<Record<string, Epoch>>
   /** Absent until the upgrade gate has opened. */
   readonly spreadKeyspaces?: readonly string[]
-  /** The keyspace that became spread last. It counts only while `readReplications` has it: its reads are not spread yet. */
+  /** The keyspace whose reads are not spread yet. It counts only while `readReplications` has it. */
   readonly spreadingKeyspace?: string | undefined
 }
 
@@ -32,6 +34,12 @@ export interface SchemaChange {
   readonly spreads?: string | undefined
 }
 
+/**
+ * Until a cluster is upgraded to 0.10.0, a keyspace without tables that becomes spread displaces `spreadingKeyspace`,
+ * whose data is then never streamed. Only 0.9.0 proposes that, but logged entries must keep their result.
+ */
+const KEEPS_SPREADING_FROM_RELEASE = 14
+
 /** The keyspace with tables whose replicas the change moves, if there is one. */
 export function movedKeyspace(before: SchemaDescriptor, { schema, spreads }: SchemaChange): string | undefined {
   return before.keyspaces.find(({ name, tables, replication }) => {
@@ -45,7 +53,8 @@ export function replicationsAfter(state: State, { schema, spreads }: SchemaChang
   const epochs: [string, Epoch][] = []
   const readers: [string, ReplicationOptions][] = []
   const spread = new Set(state.spreadKeyspaces)
-  const spreadingKeyspace = spreads ?? spreadingOf(state)
+  const keepsSpreading = (state.release ?? 0) >= KEEPS_SPREADING_FROM_RELEASE
+  const spreadingKeyspace = keepsSpreading ? (spreadingOf(state) ?? spreads) : (spreads ?? spreadingOf(state))
   for (const { name, replication } of schema.keyspaces) {
     const old = state.schema.keyspaces.find((keyspace) => keyspace.name === name)
     if (name === spreads || (old === undefined && !isBuiltInKeyspace(name))) spread.add(name)
@@ -53,8 +62,11 @@ export function replicationsAfter(state: State, { schema, spreads }: SchemaChang
     epochs.push([name, (isKept ? ownValue(state.replicationEpochs, name) : undefined) ?? epoch])
     // Without tables there is nothing that a new replica could lack.
     if (old === undefined || old.tables.length === 0) continue
-    const before = formerOptions(state, name) ?? old.replication
+    const former = formerOptions(state, name)
+    const before = former ?? old.replication
     if (name === spreadingKeyspace || !isSame(before, replication)) readers.push([name, before])
+    else
+      assert(former === undefined || !keepsSpreading, "only the steps of its move end a keyspace's former replication")
   }
   const spreadKeyspaces = schema.keyspaces.map(({ name }) => name).filter((name) => spread.has(name))
   return {
