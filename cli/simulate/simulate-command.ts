@@ -2,7 +2,7 @@
 // it on the simulator. A knob is a simulation setting that is drawn from the seed unless --knobs overrides it.
 import { integer } from "../options/integer-option.ts"
 import { knobsOf } from "../../simulation/cluster/environment.ts"
-import { type Plan, drawPlan, planText } from "../../simulation/operator/plan.ts"
+import { type Plan, drawPairPlan, drawPlan, planText } from "../../simulation/operator/plan.ts"
 import { runOperator } from "../../simulation/operator/run-operator.ts"
 import { type DrawOptions, drawScenario } from "../../simulation/scenario/draw-scenario.ts"
 import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
@@ -18,6 +18,7 @@ const GENERATION_OPTIONS = ["nodes", "workload", "faults", "knobs"] as const
  * chooses its own faults as it runs, so a scenario's `load` step cannot name it.
  */
 const OPERATOR = "operator"
+const OVERLAPS = "overlaps"
 
 interface SimulateOptions extends SeedOptions {
   readonly nodes?: string
@@ -35,7 +36,7 @@ export function runSimulateCommand(args: readonly string[]): Promise<void> {
       .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7; for operator, 3..5)")
       .option(
         "--workload <names>",
-        `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: the first eight in turn); or ${OPERATOR}, alone or with transactions`,
+        `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: the first eight in turn); or ${OPERATOR}, alone or with transactions; or ${OVERLAPS}`,
       )
       .option(
         "--faults <count>",
@@ -54,6 +55,7 @@ async function run(options: SimulateOptions): Promise<void> {
   const { nodes, workload, faults, knobs = "" } = options
   if (workload?.split(",").includes(OPERATOR) === true) return runOperatorSeeds(options)
   if (!options.damage) throw new Error(`--no-damage applies only to the workload ${OPERATOR}`)
+  if (workload === OVERLAPS) return runOverlapSeeds(options)
   const drawing: DrawOptions = {
     knobs: knobsOf(knobs),
     ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
@@ -99,6 +101,16 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
     { title, text, run: (_, seed) => runOperator(planOf(seed), extend), args: replayArgs(options) },
     options,
   )
+}
+
+async function runOverlapSeeds(options: SimulateOptions): Promise<void> {
+  for (const name of ["nodes", "faults", "knobs", "minimise"] as const) {
+    if (options[name] !== undefined) throw new Error(`--${name} does not apply to the workload ${OVERLAPS}`)
+  }
+  const text = (seed: number): string => planText(drawPairPlan(seed))
+  if (options.print === true) return void process.stdout.write(text(options.seed))
+  const title = (seed: number): string => `seed ${seed}, ${OVERLAPS} (${drawPairPlan(seed).pair?.join(", then ")})`
+  await runSeeds({ title, text, run: (_, seed) => runOperator(drawPairPlan(seed)), args: replayArgs(options) }, options)
 }
 
 function replayArgs(options: SimulateOptions): string[] {

@@ -21,6 +21,16 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
     wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), losingRange)",
   },
   {
+    name: "displaced-spreading",
+    description: "Spreading a keyspace without tables ends the former placement of one whose data is moving.",
+    test: ["cluster-tests/membership/machine-placement.slow.test.ts", "spread beside"],
+    // Only the workload `overlaps` spreads keyspaces.
+    symptom: null,
+    file: "coordinator/cluster/replication-changes.ts",
+    right: "(state.release ?? 0) >= KEEPS_SPREADING_FROM_RELEASE",
+    wrong: "false",
+  },
+  {
     name: "fresh-paxos-lifetime",
     description: "A resent Paxos commit lives for another gc_grace_seconds.",
     test: ["cluster-tests/paxos/paxos-lifetimes.slow.test.ts", "original expiry"],

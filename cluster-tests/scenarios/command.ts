@@ -24,9 +24,9 @@ export function belvedere(args: string, bug?: string): Promise<{ readonly code: 
   })
 }
 
-/** Registers a test in which `simulate` passes a sample of `count` of the first `all` seeds. */
-export function testSimulation(args: string, count: number, all: number): void {
-  const seeds = seedBlock(count, all)
+/** Registers a test in which `simulate` passes a sample of `count` of the `all` seeds that begin at `first`. */
+export function testSimulation(args: string, count: number, all: number, first = 1): void {
+  const seeds = seedBlock(count, all, first)
   const command = `simulate ${args} --seed ${seeds[0]} --seeds ${seeds.length}`
   test(`${command} passes`, async () => {
     const { code, output } = await belvedere(command)

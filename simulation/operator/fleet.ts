@@ -12,6 +12,7 @@ import type { NodeConfig } from "../../node/settings/config.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import type { NodeParts } from "../../node/wiring/wire-node.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
+import { LANE } from "../../runtime/network.ts"
 import { assert, Buffer } from "../../runtime/pure.ts"
 import type { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
@@ -72,6 +73,8 @@ export class Fleet {
   readonly cluster: SimulatedCluster
   /** The machines that are, or are meant to become, cluster members. */
   readonly machines: Machine[] = []
+  /** While set, all messages of the bulk lane are lost, so that no stream or repair can finish. */
+  holdsStreams = false
   readonly #plan: Plan
   readonly #events: FleetEvents
   readonly #all: Machine[] = []
@@ -308,6 +311,7 @@ export class Fleet {
       seeds,
       hasViewExtensions,
       begin: false,
+      ...(this.#plan.pair && { machine: { id: `host${Math.ceil(machine.id / 2)}`, index: 0, nodes: 1 } }),
       ...this.#plan.config,
       ...options,
     }
@@ -328,9 +332,12 @@ export class Fleet {
       ...ports,
       exit: end,
       openStore: this.#events.watchStore(machine, openStore),
-      openNetwork: (identity, ...rest) => {
+      openNetwork: async (identity, ...rest) => {
         machine.hostId = identity.hostId
-        return ports.openNetwork(identity, ...rest)
+        const network = await ports.openNetwork(identity, ...rest)
+        const send = network.send.bind(network)
+        network.send = (to, lane, bytes) => (this.holdsStreams && lane === LANE.bulk) || send(to, lane, bytes)
+        return network
       },
     }
   }

@@ -3,7 +3,7 @@
 import { pick, shuffled } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
-import type { OperationKind } from "./plan.ts"
+import type { AnyKind } from "./plan.ts"
 import { destroy, startNew, startReplacement, underReplicatedDataCenter } from "./ring-operations.ts"
 import { beginRepair } from "../../node/admin/repair-operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
@@ -14,7 +14,7 @@ const STAYING = 3
 const REPAIR_MS = 120_000
 
 /** Each resolves with false if it is not currently possible. */
-export const JOINT_OPERATIONS: Partial<Record<OperationKind, (operator: Operator) => Promise<boolean>>> = {
+export const JOINT_OPERATIONS: Partial<Record<AnyKind, (operator: Operator) => Promise<boolean>>> = {
   add: addNodes,
   decommission: decommissionNodes,
   remove: (operator) => loseNodes(operator, remove),

@@ -36,6 +36,8 @@ export class Operator {
   readonly random: Random
   readonly traffic: Traffic
   readonly supervisor: Supervisor
+  /** An operation to begin while the current one is running. It begins at one of the current operation's waits. */
+  meanwhile: (() => Promise<void>) | null = null
   #faults: Fault[] = []
   #deferred: { operationsLeft: number; readonly run: () => Promise<void> }[] = []
 
@@ -97,6 +99,7 @@ export class Operator {
    * OPERATION_WAIT_MS, and the operation continues alongside later ones.
    */
   async finish(): Promise<void> {
+    await this.#mayInterrupt()
     this.traffic.start()
     if (!(await this.supervisor.until(() => this.supervisor.unfinished === null, OPERATION_WAIT_MS))) return
     const { serving } = this.world.fleet
@@ -133,12 +136,15 @@ export class Operator {
    */
   async settle(): Promise<void> {
     const { supervisor, world } = this
+    await this.#mayInterrupt()
+    world.fleet.holdsStreams = false
     await this.#endFaults(() => true)
     const isSettled = (): boolean => supervisor.unfinished === null
     supervisor.isLastResort = !(await supervisor.until(isSettled, OPERATION_WAIT_MS))
     if (await supervisor.until(isSettled, STUCK_AFTER_MS)) supervisor.noteSettled()
     else world.fail(`the cluster is stuck: ${supervisor.unfinished}${world.describeNodes()}`)
     supervisor.isLastResort = false
+    world.fleet.holdsStreams = this.meanwhile !== null
   }
 
   /**
@@ -159,6 +165,7 @@ export class Operator {
   /** Skips `ms` of simulated time in jumps. After each jump the nodes run briefly, and sometimes flush and compact. */
   async passTime(ms: number, compacting?: readonly Machine[]): Promise<void> {
     const { world, random } = this
+    await this.#mayInterrupt()
     if (ms === 0) return
     await this.#endFaults(({ isBrief }) => isBrief)
     if (ms >= HOUR_MS) world.note(`  ${ms >= DAY_MS ? `${ms / DAY_MS} days` : `${ms / HOUR_MS} hours`} pass`)
@@ -209,6 +216,20 @@ export class Operator {
     await this.wait(pick(this.random, [500, 3000, 6000]))
     world.note(`  the network of ${machine.name} comes up`)
     world.fleet.setCutOff(machine, false)
+  }
+
+  /** Runs `meanwhile`, unless it has run already. A range movement that has been requested gets the time to begin. */
+  async interrupt(): Promise<void> {
+    const { meanwhile, supervisor, world } = this
+    if (meanwhile === null) return
+    this.meanwhile = null
+    await supervisor.until(() => world.fleet.snapshot.move !== null || supervisor.unfinished === null, 2000)
+    await meanwhile()
+  }
+
+  async #mayInterrupt(): Promise<void> {
+    if (this.meanwhile === null || (this.supervisor.unfinished === null && this.#faults.length === 0)) return
+    if (oneIn(this.random, 2)) await this.interrupt()
   }
 
   async #endFaults(isOver: (fault: Fault) => boolean): Promise<void> {

@@ -43,6 +43,14 @@ export const DAMAGE_KINDS = [
 ] as const
 export type DamageKind = (typeof DAMAGE_KINDS)[number]
 
+/** The operations that only a run of two overlapping operations has (overlap.ts). */
+export const OVERLAP_KINDS = ["spread", "spread-empty", "other-keyspace", "cleanup"] as const
+export type AnyKind = OperationKind | DamageKind | (typeof OVERLAP_KINDS)[number]
+const ALL_KINDS: readonly AnyKind[] = [...OVERLAP_KINDS, ...OPERATION_KINDS, ...DAMAGE_KINDS]
+const JOINS: readonly AnyKind[] = ["add", "paused-join"]
+/** This many successive seeds have every pair of kinds, in both orders. */
+export const PAIR_COUNT = ALL_KINDS.length ** 2
+
 export interface PlanOptions {
   /** Whether the plan may include damage. Defaults to true. The rest of the plan does not depend on it. */
   readonly allowsDamage?: boolean
@@ -78,6 +86,8 @@ export interface Plan {
   readonly restoresBackup: boolean
   /** Whether two disks are lost together only once every replica has every write, so that none is lost. */
   readonly repairsBeforeJointLoss?: boolean
+  /** If set, these are the run's only operations, and the second begins while the first is running (overlap.ts). */
+  readonly pair?: readonly [AnyKind, AnyKind]
   /** Node settings for a run with an extension (extension.ts). They are never drawn. */
   readonly hasViewExtensions?: boolean
   readonly storeOptions?: Partial<StoreOptions>
@@ -109,6 +119,29 @@ export function drawPlan(seed: number, { nodes: range, operations, allowsDamage 
     aborts: oneIn(random, 3),
     joint: oneIn(random, 2),
     ...drawDamage(random.child("damage"), allowsDamage),
+  }
+}
+
+/** Draws the plan for a run of two overlapping operations. */
+export function drawPairPlan(seed: number): Plan {
+  const { length } = ALL_KINDS
+  const [first, distance] = [seed % length, Math.floor(seed / length)]
+  const pair = [ALL_KINDS[first], ALL_KINDS[(first + distance) % length]] as [AnyKind, AnyKind]
+  // Two nodes to a machine, with room for a second data centre or for two joins.
+  const nodes = pair.some((kind) => kind.endsWith("data-center")) || pair.every((kind) => JOINS.includes(kind)) ? 4 : 5
+  const damageKinds = DAMAGE_KINDS.filter((kind) => pair.includes(kind))
+  return {
+    ...drawPlan(seed, { nodes: [nodes, nodes] }),
+    pair,
+    operations: pair.length,
+    kinds: OPERATION_KINDS.filter((kind) => pair.includes(kind)),
+    damageKinds,
+    racks: 1,
+    ...(pair.includes("move") && { tokensPerNode: 1 }),
+    overlaps: true,
+    // Otherwise the operator waits for the cluster to settle before any damage.
+    risksLoss: damageKinds.length > 0,
+    restoresBackup: false,
   }
 }
 

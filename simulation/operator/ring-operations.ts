@@ -208,7 +208,7 @@ export function alter({ world, supervisor }: Operator, factors: Factors): void {
 }
 
 /** Runs an admin operation on a random healthy node, without retrying. */
-async function command(operator: Operator, verb: string, parameters: Record<string, string>): Promise<boolean> {
+export async function command(operator: Operator, verb: string, parameters: Record<string, string>): Promise<boolean> {
   const { world, healthy } = operator
   if (healthy.length === 0) return false
   const machine = pick(operator.random, healthy)

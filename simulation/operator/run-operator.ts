@@ -17,7 +17,8 @@ import { JOINT_OPERATIONS } from "./joint-operations.ts"
 import { changeGrace, cutOffDataCenter, fillChangeLog, pauseJoin } from "./long-faults.ts"
 import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
 import { Operator } from "./operator.ts"
-import type { DamageKind, OperationKind, Plan } from "./plan.ts"
+import { OVERLAP_OPERATIONS, overlap } from "./overlap.ts"
+import type { AnyKind, DamageKind, OperationKind, Plan } from "./plan.ts"
 import { restoreAll, restoreOne } from "./restores.ts"
 import * as ring from "./ring-operations.ts"
 import { changeSchema } from "./schema-changes.ts"
@@ -56,6 +57,7 @@ const DAMAGE: Readonly<Record<DamageKind, (operator: Operator) => Promise<boolea
   "forced-scale-down": forceScaleDown,
   "death-in-alter": dieInAlter,
 }
+const ALL_OPERATIONS = { ...OPERATIONS, ...DAMAGE, ...OVERLAP_OPERATIONS }
 const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
 const PAUSES_MS = [0, 0, 0, 0, HOUR_MS, DAY_MS, 3 * DAY_MS, 5 * DAY_MS]
 const LAST_PAUSES_MS = [0, 3 * DAY_MS, 7 * DAY_MS, 11 * DAY_MS]
@@ -88,16 +90,23 @@ export async function runOperator(plan: Plan, extend?: (operator: Operator) => E
 }
 
 async function run(operator: Operator, extension: Extension | null): Promise<void> {
+  const { plan } = operator.world
+  await begin(operator)
+  if (plan.restoresBackup) await restoreWithInterruptions(operator)
+  if (plan.damageKinds.length > 0) watchHandovers(operator.world)
+  if (extension !== null) await extension.begin()
+  operator.traffic.extension = extension
+  if (plan.pair === undefined) await performMany(operator, extension)
+  else await overlap(operator, plan.pair, (kind) => perform(operator, kind))
+  await end(operator, extension)
+}
+
+async function performMany(operator: Operator, extension: Extension | null): Promise<void> {
   const {
     world: { plan },
     random,
     traffic,
   } = operator
-  await begin(operator)
-  if (plan.restoresBackup) await restoreWithInterruptions(operator)
-  if (plan.damageKinds.length > 0) watchHandovers(operator.world)
-  if (extension !== null) await extension.begin()
-  traffic.extension = extension
   for (let left = plan.operations; left > 0; left--) {
     await traffic.burst()
     if (oneIn(random, 3)) await operator.missWrites()
@@ -110,7 +119,6 @@ async function run(operator: Operator, extension: Extension | null): Promise<voi
     if (oneIn(random, 2)) await traffic.readDeletedSerially()
     if (!operator.hasBriefFault) await operator.passTime(pick(random, PAUSES_MS))
   }
-  await end(operator, extension)
 }
 
 /**
@@ -127,10 +135,15 @@ async function performOne(operator: Operator): Promise<void> {
       return
     const kind = pick(random, plan.kinds)
     if (plan.kinds.includes("slow-link") && MOVEMENTS.has(kind)) await slowLink(operator, 0)
-    const joint = plan.joint ? JOINT_OPERATIONS[kind] : undefined
-    if (joint !== undefined && !oneIn(random, 4) && (await joint(operator))) return
-    if (await OPERATIONS[kind](operator)) return
+    if (await perform(operator, kind)) return
   }
+}
+
+/** Resolves with false if the operation is not currently possible. */
+async function perform(operator: Operator, kind: AnyKind): Promise<boolean> {
+  const joint = operator.world.plan.joint ? JOINT_OPERATIONS[kind] : undefined
+  if (joint !== undefined && !oneIn(operator.random, 4) && (await joint(operator))) return true
+  return ALL_OPERATIONS[kind](operator)
 }
 
 async function begin({ world, world: { fleet, plan } }: Operator): Promise<void> {
