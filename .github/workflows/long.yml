@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 360
     container:
       image: node:26-trixie
-      options: --privileged --init
+      options: --privileged --init --volume /var/lib/containers
     steps:
       - uses: actions/checkout@v7
         with:

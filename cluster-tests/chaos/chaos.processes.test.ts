@@ -85,10 +85,10 @@ test("a write on one replica is repaired, and shrinking drops a fault that the f
   const script = `
     const { client, execute } = await import(process.argv[1])
     await execute("SELECT * FROM shop.seats", [])
-    await fetch(process.env.BELVEDERE_CONTROL_URL + "/faults", {
+    await fetch(process.env.BELVEDERE_CONTROL_URL + "/v1/faults", {
       method: "POST",
       headers: { authorization: "Bearer " + process.env.BELVEDERE_CONTROL_TOKEN },
-      body: JSON.stringify(["reply", "--applied-on", "1", "--once"]),
+      body: JSON.stringify({ command: "reply --applied-on 1 --once" }),
     })
     await execute("INSERT INTO shop.payments (customer, id) VALUES ('a', now())", [])
     await client.shutdown()`
@@ -159,7 +159,7 @@ test.each([
   mkdirSync(temporary)
   const script = `
     const headers = { authorization: "Bearer " + process.env.BELVEDERE_CONTROL_TOKEN }
-    const url = process.env.BELVEDERE_CONTROL_URL + "/nodes"
+    const url = process.env.BELVEDERE_CONTROL_URL + "/v1/nodes"
     await fetch(url + "/node2/pause", { method: "POST", headers })
     const { nodes } = await (await fetch(url, { headers })).json()
     const child = (await import("node:child_process")).spawn("sleep", ["600"])

@@ -38,7 +38,9 @@ function typed(args: string): ReturnType<typeof belvedere> {
 }
 /** Sends the request that `belvedere fault` would send for these arguments, without spawning a process. */
 function fault(args: string): Promise<unknown> {
-  return sendControlRequest(directory.path, "POST", "/faults", args.split(" "))
+  return args === "heal"
+    ? sendControlRequest(directory.path, "POST", "/heal", [])
+    : sendControlRequest(directory.path, "POST", "/v1/faults", { command: args.split(" ") })
 }
 function write(node: number, id: number, consistency: number): Promise<unknown> {
   return client(node)

@@ -130,7 +130,7 @@ test("logs show what the nodes print", async () => {
       if (text.includes("Faults:") && /"delayMs":77/.test(text)) done()
     }),
   )
-  await sendControlRequest(data[1] as string, "POST", "/faults", ["delay", "77ms"])
+  await sendControlRequest(data[1] as string, "POST", "/v1/faults", { command: "delay 77ms" })
   await seen
   follow.kill()
 })
@@ -159,26 +159,26 @@ test("snapshot names that are special in a URL or in the data directory", async 
   expect
     .soft(await belvedere("cluster", "snapshot", "..", ...data))
     .toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name") })
-  for (const name of ["lock.unfinished", "lock"]) await sendControlRequest(first, "POST", `/snapshots/${name}`)
+  for (const name of ["lock.unfinished", "lock"]) await sendControlRequest(first, "POST", "/v1/snapshots", { name })
   for (const name of ["lock.unfinished", "lock"])
     expect(await copySnapshot(first, name, join(directory.path, name))).toEqual([1, 2])
   expect(nodesIn(join(directory.path, "lock.unfinished"))).toEqual([1, 2])
 })
 
 test("a node stopped by a disk failure is not shown as running or healed", async () => {
-  const post = (path: string, args?: string[]): Promise<unknown> =>
-    sendControlRequest(data[1] as string, "POST", path, args)
+  const post = (path: string, body?: unknown): Promise<unknown> =>
+    sendControlRequest(data[1] as string, "POST", path, body)
   const watched = async (): Promise<unknown> => (await sendControlRequest(data[1] as string, "GET", "/watch"))["nodes"]
   const client = connect(FIRST_ADDRESS)
   await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
-  await post("/faults", ["disk-error", "node2", "--path", "commitlog"])
+  await post("/v1/faults", { command: "disk-error node2 --path commitlog" })
   await client.execute("INSERT INTO ks.t (id) VALUES (1)").catch(() => undefined)
   await expect
     .poll(watched, { timeout: 20_000 })
     .toMatchObject([{ state: "running" }, { state: "failed", figures: null }])
-  expect(await post("/faults", ["heal"])).toEqual({ done: expect.stringContaining("cluster restart node2") })
+  expect(await post("/heal", [])).toEqual({ done: expect.stringContaining("cluster restart node2") })
   expect((await belvedere("cluster", "status", ...data)).out).toMatch(/node2 .* failed .*commit log failed/)
-  await post("/nodes/node2/start")
+  await post("/v1/nodes/node2/start")
   await expect
     .poll(watched, { timeout: 20_000 })
     .toMatchObject([{ state: "running" }, { state: "running", figures: { stoppedBy: null } }])

@@ -33,7 +33,7 @@ export interface ConsoleFixture {
   /** Runs a statement through a driver at consistency level ALL, as the superuser if the cluster has logins. */
   execute(statement: string): Promise<types.Row[]>
   /** Sends a request to the control server, as a second terminal would. */
-  control(method: "GET" | "POST", path: string, args?: readonly string[]): Promise<Record<string, unknown>>
+  control(method: "GET" | "POST", path: string, body?: unknown): Promise<Record<string, unknown>>
   /** Lists the active faults. All are healed after each test. */
   faults(): Promise<string[]>
   /** Saves docs/images/NAME.png if SCREENSHOTS is set. */
@@ -84,7 +84,7 @@ export function useConsole({
   })
   afterEach(async () => {
     await page?.context().close()
-    if (launched.process.exitCode === null) await control("POST", "/faults", ["heal"])
+    if (launched.process.exitCode === null) await control("POST", "/heal", [])
     expect(problems).toEqual([])
   })
   afterAll(async () => {
@@ -101,7 +101,7 @@ export function useConsole({
     },
     control,
     execute: (statement) => executeAll([statement]),
-    faults: async () => ((await control("GET", "/faults"))["faults"] as { words: string }[]).map(({ words }) => words),
+    faults: async () => ((await control("GET", "/watch"))["faults"] as { words: string }[]).map(({ words }) => words),
     screenshot: (name) => saveScreenshot(page, name),
   }
 }

@@ -54,7 +54,7 @@ describe("the console", () => {
         .map((element) => element.getBoundingClientRect().toJSON())`)
     const before = await boxes()
     for (const fault of ["partition node3", "delay 5ms", "drop 1%", "clock node2 +3s", "disk-slow node1"])
-      await ui.control("POST", "/faults", fault.split(" "))
+      await ui.control("POST", "/v1/faults", { command: fault.split(" ") })
     await ui.page.locator(".level.lost").first().waitFor()
     await waitForRedraw()
     expect(await boxes()).toEqual(before)
@@ -110,7 +110,7 @@ describe("the console", () => {
 
   test("each event appears once, also after a restart of the cluster has reset their numbers", async () => {
     const events = ui.page.locator("#events")
-    await ui.control("POST", "/faults", ["delay", "7ms"])
+    await ui.control("POST", "/v1/faults", { command: ["delay", "7ms"] })
     await events.getByText("delay 7ms").waitFor()
     await waitForRedraw()
     const watch = await ui.control("GET", "/watch")

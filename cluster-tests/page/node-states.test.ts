@@ -49,7 +49,7 @@ describe("the state of nodes", () => {
     )
     await eventually(levels).toEqual(["ONE", "QUORUM"])
     await eventually(() => ui.page.locator("#state").innerText()).toContain("node2 cannot store writes")
-    await ui.control("POST", "/faults", ["heal"])
+    await ui.control("POST", "/heal", [])
     await eventually(levels).toEqual(["ONE", "QUORUM", "ALL"])
     expect(await ui.page.locator("#nodes").textContent()).not.toContain("cannot store")
   })
@@ -110,7 +110,7 @@ describe("the state of nodes", () => {
   test("the last node is not paused, and once it is killed the page says how to start the nodes", async () => {
     const { nodes } = (await ui.control("GET", "/v1/nodes")) as { nodes: { name: string }[] }
     const names = nodes.map(({ name }) => name)
-    for (const name of names.slice(1)) await ui.control("POST", `/nodes/${name}/kill`)
+    for (const name of names.slice(1)) await ui.control("POST", `/v1/nodes/${name}/kill`)
     await button("node1", "Pause").click()
     await eventually(status).toContain("node1 was not paused")
     expect(await ui.faults()).toEqual([])
@@ -120,7 +120,7 @@ describe("the state of nodes", () => {
     expect(await textOf("node1")()).toContain("unknown")
     expect(await ui.page.locator("#nodes").getByRole("button", { disabled: false }).count()).toBe(0)
     expect(await ui.page.locator("#ring .member:not(.down)").count()).toBe(0)
-    await Promise.all(names.map((name) => ui.control("POST", `/nodes/${name}/start`)))
+    await Promise.all(names.map((name) => ui.control("POST", `/v1/nodes/${name}/start`)))
     await ui.page.getByText(`${names.length} of ${names.length} nodes responding`).waitFor()
     expect(await ui.page.locator("#outage").isVisible()).toBe(false)
   })

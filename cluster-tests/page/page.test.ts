@@ -54,7 +54,7 @@ describe("the Cluster panel", () => {
     await ui.page.getByRole("button", { name: "Heal all faults" }).click()
     await expect.poll(faults).toEqual([])
     // The node has failed if it accessed its broken disk in the meantime. Start it, because the next tests need it.
-    await ui.control("POST", "/nodes/node2/start")
+    await ui.control("POST", "/v1/nodes/node2/start")
     await ui.page.locator("#say").fill("partition node9")
     await ui.page.getByRole("button", { name: "Inject" }).click()
     await ui.page.getByText("there is no node9; the nodes are node1, node2, node3").waitFor()

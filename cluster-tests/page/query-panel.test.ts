@@ -91,7 +91,7 @@ SELECT * FROM orders WHERE id = 1`
 
   test("draws a trace across the nodes in causal order, although their clocks differ", async () => {
     const { page } = ui
-    await ui.control("POST", "/faults", ["clock", "node3", "+3s"])
+    await ui.control("POST", "/v1/faults", { command: ["clock", "node3", "+3s"] })
     await page.getByRole("checkbox", { name: "Trace" }).check()
     await run(page, "INSERT INTO shop.orders (id) VALUES (3)", { Coordinator: "node2", Consistency: "ALL" })
     await eventually(() => page.locator(".trace-lane b").allTextContents()).toEqual(["node2", "node1", "node3"])
@@ -126,7 +126,7 @@ SELECT * FROM orders WHERE id = 1`
 
   test("the coordinator and the consistency level decide what works during a partition", async () => {
     const select = "SELECT n FROM shop.numbers WHERE k = 0 LIMIT 1"
-    await ui.control("POST", "/faults", ["partition", "node3"])
+    await ui.control("POST", "/v1/faults", { command: ["partition", "node3"] })
     expect(await run(ui.page, select, { Coordinator: "node3", Consistency: "QUORUM" })).toMatch(
       /^(Unavailable|ReadTimeout): /,
     )
@@ -136,7 +136,9 @@ SELECT * FROM orders WHERE id = 1`
   })
 
   test("a statement whose connection drops is not sent again", async () => {
-    await ui.control("POST", "/faults", ["reply", "--table", "shop.orders", "--disconnect", "before", "--once"])
+    await ui.control("POST", "/v1/faults", {
+      command: ["reply", "--table", "shop.orders", "--disconnect", "before", "--once"],
+    })
     expect(await run(ui.page, "INSERT INTO shop.orders (id) VALUES (4)")).toContain("may or may not have run")
     await run(ui.page, "SELECT id FROM shop.orders WHERE id = 4")
     expect(await status()).toMatch(/^No rows/)

@@ -108,7 +108,7 @@ describe("a result in the Query panel", () => {
     expect(JSON.parse(await exported("JSON"))).toEqual(rows)
     expect(await exported()).toBe(`\ufeffn\r\n${NUMBERS.join("\r\n")}\r\n`)
     expect(JSON.parse(await exported("JSON", "Fetched rows"))).toEqual(rows.slice(0, 100).reverse())
-    await ui.control("POST", "/faults", ["reply", "--table", "ks.numbers", "--error", "Overloaded"])
+    await ui.control("POST", "/v1/faults", { command: ["reply", "--table", "ks.numbers", "--error", "Overloaded"] })
     await press(ui.page, "Export")
     await press(ui.page, "Download")
     await eventually(() => textOf("dialog[open]")).toContain("Nothing was exported: Overloaded")
@@ -128,7 +128,7 @@ describe("a result in the Query panel", () => {
     const clients = async (): Promise<number> =>
       ((await (await fetch(`${ORIGIN}/watch`)).json()) as { clients: number }).clients
     await page.locator("#schema").getByText("numbers").waitFor()
-    await ui.control("POST", "/faults", ["reply", "--table", "ks.numbers", "--delay", "60s"])
+    await ui.control("POST", "/v1/faults", { command: ["reply", "--table", "ks.numbers", "--delay", "60s"] })
     await typeScript(page, "DELETE FROM ks.numbers WHERE k = 2; INSERT INTO ks.notes (k, n) VALUES (2, 2);")
     await page.keyboard.press("Control+Enter")
     await eventually(clients).toBe(1)

@@ -31,7 +31,7 @@ describe("the Replicas panel", () => {
     await ui.execute("INSERT INTO shop.orders (id, customer, status, coupon) VALUES (1042, 'Acme', 'paid', 'SPRING')")
     await compare(page, "shop.orders", "1042")
     await eventually(() => verdict(page)).toBe("All replicas agree")
-    await ui.control("POST", "/faults", ["partition", "node3"])
+    await ui.control("POST", "/v1/faults", { command: ["partition", "node3"] })
     const script = `UPDATE shop.orders SET status = 'shipped', coupon = null WHERE id = 1042;
       UPDATE shop.orders USING TTL 3600 SET courier = 'van 7' WHERE id = 1042`
     expect(await run(page, script, { Consistency: "QUORUM" })).toBe("")
@@ -57,7 +57,7 @@ describe("the Replicas panel", () => {
     await page.getByLabel("Only differences").check()
     expect(await lines()).toHaveLength(8)
     await page.getByLabel("Only differences").uncheck()
-    await ui.control("POST", "/faults", ["heal"])
+    await ui.control("POST", "/heal", [])
     await eventually(() => verdict(page)).toBe("All replicas agree")
     await eventually(async () => (await lines()).slice(-3)).toEqual([
       everywhere("status", "shipped"),
@@ -69,7 +69,9 @@ describe("the Replicas panel", () => {
   test("looking repairs nothing, but a read at ALL does", async () => {
     const { page } = ui
     await ui.execute("INSERT INTO shop.wide (k, c, v) VALUES (1, 1, 5) USING TIMESTAMP 10")
-    await ui.control("POST", "/faults", ["reply", "--table", "shop.wide", "--applied-on", "1", "--once"])
+    await ui.control("POST", "/v1/faults", {
+      command: ["reply", "--table", "shop.wide", "--applied-on", "1", "--once"],
+    })
     expect(
       await run(page, "UPDATE shop.wide USING TIMESTAMP 20 SET v = 5 WHERE k = 1 AND c = 1", { Consistency: "ALL" }),
     ).toMatch(/^WriteTimeout/)
@@ -105,7 +107,9 @@ describe("the Replicas panel", () => {
     const { page } = ui
     const inserts = Array.from({ length: 50 }, (_, c) => `INSERT INTO shop.wide (k, c) VALUES (3, ${c});`)
     await ui.execute(`BEGIN BATCH ${inserts.join("")} APPLY BATCH`)
-    await ui.control("POST", "/faults", ["reply", "--table", "shop.wide", "--applied-on", "1", "--once"])
+    await ui.control("POST", "/v1/faults", {
+      command: ["reply", "--table", "shop.wide", "--applied-on", "1", "--once"],
+    })
     await run(page, "INSERT INTO shop.wide (k, c) VALUES (3, -1)", { Consistency: "ALL" })
     await compare(page, "shop.wide", "3")
     await eventually(async () => (await lines()).filter((line) => line.includes("!"))).toEqual([
@@ -176,7 +180,7 @@ describe("the Replicas panel", () => {
         FROM (SELECT id, max(city) AS city FROM visits GROUP BY id) AS v GROUP BY city;
       WAIT FOR VIEW per_city`
     expect(await run(page, script, { Consistency: "ALL" })).not.toMatch(/Exception|Invalid/)
-    await ui.control("POST", "/faults", ["partition", "node3"])
+    await ui.control("POST", "/v1/faults", { command: ["partition", "node3"] })
     await run(page, "UPDATE shop.visits SET city = 'Oslo' WHERE id = 1", { Consistency: "QUORUM" })
     await compare(page, "shop.visits", "1")
     await eventually(async () => (await lines()).slice(-4)).toEqual([
@@ -186,7 +190,7 @@ describe("the Replicas panel", () => {
       "(row) | removed | removed | !present",
     ])
     expect(await lines()).toContain("Stage of shop.per_city id = 1")
-    await ui.control("POST", "/faults", ["heal"])
+    await ui.control("POST", "/heal", [])
     await eventually(() => verdict(page)).toBe("All replicas agree")
   })
 
@@ -194,7 +198,7 @@ describe("the Replicas panel", () => {
     const { page } = ui
     await ui.execute("UPDATE shop.orders SET customer = 'Acme' WHERE id = 7")
     await compare(page, "shop.orders", "7")
-    await ui.control("POST", "/nodes/node1/kill")
+    await ui.control("POST", "/v1/nodes/node1/kill")
     await eventually(() => verdict(page)).toBe("node1 cannot be read; the other replicas agree")
     expect(await lines()).toContain("customer | unknown | Acme | Acme")
     expect(await run(page, "SELECT * FROM shop.orders", { Coordinator: "node1" })).toBe("node1 is stopped")

@@ -44,12 +44,12 @@ describe("the Traffic panel", () => {
     await shows("Memory", /node2 \d{2,3} MB/)
     await fillPicture(30)
     if (process.env["SCREENSHOTS"] !== undefined) {
-      await ui.control("POST", "/faults", ["delay", "300ms±200ms"])
+      await ui.control("POST", "/v1/faults", { command: ["delay", "300ms±200ms"] })
       await fillPicture(12)
       await click("Heal all faults")
       await fillPicture(10)
     }
-    await ui.control("POST", "/faults", ["partition", "node3"])
+    await ui.control("POST", "/v1/faults", { command: ["partition", "node3"] })
     await shows("Errors", /Unavailable [1-9]/)
     await shows("Hints", /node1 [1-9]/)
     await shows("View lag", /node\d [\d.]+ s/)
@@ -80,7 +80,7 @@ describe("the Traffic panel", () => {
         return (await samplesAfter(startMs)).some(({ writesPerSecond }) => writesPerSecond > 0)
       })
       .toBe(true)
-    await ui.control("POST", "/faults", ["reply", "--table", "app.t", "--error", "Overloaded"])
+    await ui.control("POST", "/v1/faults", { command: ["reply", "--table", "app.t", "--error", "Overloaded"] })
     await expect
       .poll(async () => {
         await ui.execute("INSERT INTO app.t (k) VALUES (2)").catch(() => undefined)
@@ -93,11 +93,11 @@ describe("the Traffic panel", () => {
     await ui.page.getByLabel("Workload consistency").selectOption("ALL")
     await startWorkload()
     await shows("Throughput", /writes [1-9]/)
-    await ui.control("POST", "/nodes/node1/kill")
+    await ui.control("POST", "/v1/nodes/node1/kill")
     await shows("Errors", /Unavailable [1-9]/)
     await ui.page.locator("#fault-spans").getByText("node1 stopped").waitFor()
     for (const chart of ["CPU", "Memory"]) await shows(chart, /node1 –/)
-    await ui.control("POST", "/nodes/node1/start")
+    await ui.control("POST", "/v1/nodes/node1/start")
     await expect.poll(() => ui.page.locator("#ring .caption").first().textContent()).toMatch(/^[1-9]\d*\/s$/)
   })
 

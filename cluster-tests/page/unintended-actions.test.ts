@@ -37,7 +37,7 @@ describe("the console", () => {
     const { page } = ui
     await page.getByRole("group", { name: "node3" }).getByRole("button", { name: "Remove" }).click()
     await page.getByText("node3 streams its data").waitFor()
-    await ui.control("POST", "/nodes/node3/kill")
+    await ui.control("POST", "/v1/nodes/node3/kill")
     await page.getByRole("button", { name: "Remove node3" }).click()
     await expect.poll(() => page.locator("#command-status").innerText()).toContain("node3 is no longer running")
     expect((await ui.control("GET", "/watch"))["nodes"]).toHaveLength(3)

@@ -79,18 +79,18 @@ describe("the Views panel", () => {
 
   test("a partition shows what the quorum sees, and view lag shows the view as behind", async () => {
     await eventually(lag).toBe("Up to date")
-    await ui.control("POST", "/faults", ["partition", "node3"])
+    await ui.control("POST", "/v1/faults", { command: ["partition", "node3"] })
     expect(await run(ui.page, "INSERT INTO shop.orders (id, product, amount) VALUES (1, 'mug', 12)")).toBe("")
     await ui.page.getByRole("tab", { name: "Views" }).click()
     await eventually(() => ui.page.locator("#view-details dl").first().innerText()).toMatch(
       /Stored entries on reachable replicas\s+[1-9]\d*, including stages and old versions.*Pending updates\s+0.*Unreachable nodes\s+node3/s,
     )
     await eventually(lag).toBe("Up to date")
-    await ui.control("POST", "/faults", ["view-lag"])
+    await ui.control("POST", "/v1/faults", { command: ["view-lag"] })
     expect(await run(ui.page, "INSERT INTO shop.orders (id, product, amount) VALUES (1, 'mug', 13)")).toBe("")
     await ui.page.getByRole("tab", { name: "Views" }).click()
     await eventually(lag).toMatch(/[\d.]+ s behind$/)
-    await ui.control("POST", "/faults", ["heal"])
+    await ui.control("POST", "/heal", [])
     await eventually(lag).toBe("Up to date")
   })
 

@@ -100,11 +100,8 @@ async function controlLines(directory: string): Promise<string[]> {
   return [
     ...fieldLines("file cluster.json", place),
     ...(await routeLines("control route", place.url, { authorization: `Bearer ${place.token}` }, [
-      "GET /nodes",
       "GET /logs?after=0",
       "GET /copies?table=ks.t&key=1",
-      'POST /faults ["delay","1ms"]',
-      "GET /faults",
     ])),
   ]
 }

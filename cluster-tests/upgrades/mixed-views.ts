@@ -30,7 +30,7 @@ export async function createShortcutReads(client: Client): Promise<() => Promise
       for (const [query, values] of Object.entries(expected)) {
         const { rows } = await client.execute(query, [], { host, consistency })
         expect(
-          rows.map((row) => row.get(0)),
+          rows.map((row) => Number(row.get(0))),
           query,
         ).toEqual(values)
       }

@@ -39,12 +39,9 @@ function matches(path: string, segments: readonly string[]): boolean {
 }
 
 function noRoute(routes: readonly Route[], matching: readonly Route[], path: string): ControlError {
-  const isVersioned = path.startsWith("/v1/")
-  if (isVersioned && matching.length > 0)
+  if (path.startsWith("/v1/") && matching.length > 0)
     return new ControlError(405, `${path} accepts ${matching.map(({ method }) => method).join(" and ")}`)
-  const known = isVersioned
-    ? [...new Set(routes.map((route) => route.path).filter((each) => each.startsWith("/v1/")))].join(", ")
-    : "/nodes, /nodes/NODE/VERB, /faults, /reset, /snapshots/NAME, /logs, /watch, /copies"
+  const known = [...new Set(routes.map((route) => route.path).filter((each) => each.startsWith("/v1/")))].join(", ")
   return new ControlError(404, `known paths: ${known}`)
 }
 

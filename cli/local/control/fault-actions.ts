@@ -5,13 +5,6 @@ import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { FaultReport } from "../cluster-watch.ts"
 import { reportNode } from "./node-actions.ts"
 
-/** Adds the fault that `args` describe, or heals if they are ["heal", NUMBER…]. Resolves with a result message. */
-export async function changeFaults(cluster: LocalCluster, body: unknown): Promise<string> {
-  const args = argumentList(body)
-  if (args[0] === "heal") return heal(cluster, args.slice(1))
-  return addedText(await cluster.faults.add(args))
-}
-
 export function argumentList(body: unknown): readonly string[] {
   if (Array.isArray(body) && body.every((arg) => typeof arg === "string")) return body
   throw new FaultWordsError("expected a list of arguments")
