@@ -30,9 +30,11 @@ function pkcs12Anchors(path: string, content: Buffer, passphrase: string | undef
     const { certificate, additionalCertificates } = (crypto as unknown as Pkcs12Reader).parsePKCS12(content, {
       passphrase,
     })
-    return (certificate === null ? additionalCertificates : [certificate, ...additionalCertificates]).map(({ raw }) =>
-      asAnchor(raw),
-    )
+    const trusted =
+      certificate === null
+        ? additionalCertificates
+        : [certificate, ...withoutChain(additionalCertificates, certificate)]
+    return trusted.map(({ raw }) => asAnchor(raw))
   } catch (cause) {
     throw new Error(
       `${path}: the truststore is not PEM, and cannot be read as PKCS #12 (${(cause as Error).message}). ` +
@@ -40,6 +42,14 @@ function pkcs12Anchors(path: string, content: Buffer, passphrase: string | undef
       { cause },
     )
   }
+}
+
+/** Java trusts a private key's certificate, but not its chain. An issuer that is also an entry of its own is listed twice. */
+function withoutChain(others: readonly X509Certificate[], certificate: X509Certificate): readonly X509Certificate[] {
+  if (certificate.verify(certificate.publicKey)) return others
+  const at = others.findIndex(({ publicKey }) => certificate.verify(publicKey))
+  const issuer = others[at]
+  return issuer === undefined ? others : withoutChain(others.toSpliced(at, 1), issuer)
 }
 
 function pemAnchors(path: string, content: Buffer): string[] {
