@@ -27,6 +27,11 @@ const ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
   ["WEST", "Europe/Lisbon"],
   ["WET", "Europe/Lisbon"],
 ])
+/** Names that IANA has withdrawn. The literals of stored views may have them. */
+const WITHDRAWN_NAMES: ReadonlyMap<string, string> = new Map([
+  ["Canada/East-Saskatchewan", "America/Regina"],
+  ["US/Pacific-New", "America/Los_Angeles"],
+])
 const PLACE = /^(?!Etc\/)[A-Z][A-Za-z_]+(?:\/[A-Z][A-Za-z_-]+)+$/
 
 /** The calendar and its weekdays repeat every 400 years, and so does the last rule of every zone. */
@@ -52,7 +57,7 @@ export function inZone(zone: string, utcMs: number): Temporal.ZonedDateTime | nu
  * encoded as if it were UTC. A repeated time is its first occurrence, and a skipped one has the offset before the gap.
  */
 export function utcFromLocal(name: string, localMs: bigint): bigint | null {
-  const zone = ABBREVIATIONS.get(name) ?? (PLACE.test(name) ? name : null)
+  const zone = ABBREVIATIONS.get(name) ?? WITHDRAWN_NAMES.get(name) ?? (PLACE.test(name) ? name : null)
   if (zone === null || inZone(zone, 0) === null) return null
   const nearMs = localMs < LAST_CYCLE_MS ? localMs : LAST_CYCLE_MS + (localMs % CYCLE_MS)
   const local = new Temporal.ZonedDateTime(nearMs * 1_000_000n, "UTC").toPlainDateTime()
