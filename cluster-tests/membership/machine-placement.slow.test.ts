@@ -154,6 +154,7 @@ test("an abort reverts only the keyspace whose data is moving", async () => {
 
 test("beside nodes of 0.9.0, a keyspace without tables waits for the movement", async () => {
   const { machines, cluster, before, down } = await startSpreading(true)
+  expect(await warningsOf(machines)).toEqual([expect.stringContaining("Once all nodes are upgraded")])
   const alterEmpty = () => run(cluster, 1, `ALTER KEYSPACE empty WITH replication = ${SIMPLE}`)
   await expect(alterEmpty()).rejects.toThrow("Cannot alter RF while some endpoints are not in normal state")
   expect(replicasOf(machines)).toEqual(before)

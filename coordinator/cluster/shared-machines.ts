@@ -10,6 +10,7 @@ import type { Snapshot } from "./cluster-metadata.ts"
 import { machineOf } from "./machines.ts"
 import { nodeName } from "./node-names.ts"
 import { rangeOfPlaced } from "./placement.ts"
+import { isUpgradedTo } from "./release.ts"
 
 /** Whether the placement could matter: there are several machines, and one of them has several nodes with tokens. */
 export function hasSharedMachines(snapshot: Snapshot): boolean {
@@ -43,7 +44,8 @@ function cureOf(snapshot: Snapshot, { name, replication }: KeyspaceDescriptor): 
   const { spreadKeyspaces, nodes } = snapshot
   if (spreadKeyspaces?.includes(name) !== true) {
     const statement = `ALTER KEYSPACE ${quoteIdentifier(name)} WITH replication = ${replicationText(replication)};`
-    return `${spreadKeyspaces === null ? "Once all nodes are upgraded" : "To spread them over the machines"}, run: ${statement}`
+    // A coordinator of 0.9.0 could lose data with this statement (replication-changes.ts).
+    return `${isUpgradedTo("0.10.0", snapshot) ? "To spread them over the machines" : "Once all nodes are upgraded"}, run: ${statement}`
   }
   const misplaced = ownersByMachine(snapshot).flatMap((own) =>
     own.filter(({ placedOn }) => placedOn !== own[0]?.placedOn).map(({ node }) => nodeName(nodes, node)),
