@@ -29,7 +29,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 nftables
       # This Debian has neither PostgreSQL 15, with which the tests compare results, nor the Java 17 of a real Cassandra.
       - run: |
           micromamba create --quiet --yes --prefix /opt/tools --channel conda-forge \
@@ -38,3 +38,4 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run --all
       - run: .ci/postgresql .ci/minio npm run test:long
+        if: ${{ !cancelled() }}

@@ -17,13 +17,16 @@ export const ALWAYS_RUN: readonly string[] = [
   // Stored data.
   "cluster-tests/stored-data/**",
   "cluster-tests/s3/later-release.processes.test.ts",
+  "cluster-tests/upgrades/{recompilation,translation}.slow.test.ts",
+  "cluster-tests/views/view-rebuilds.slow.test.ts",
   "storage/**",
   // Security.
   "cluster-tests/security/**",
   "cluster-tests/backup/admin-token.processes.test.ts",
   "cluster-tests/clients/{encryption,logins}.processes.test.ts",
-  "cluster-tests/page/{login,query-access,unintended-actions}.test.ts",
+  "cluster-tests/page/{deployment,login,query-access,unintended-actions}.test.ts",
   "cql/scripts/sandbox.slow.test.ts",
+  "node/settings/cipher-suites.slow.test.ts",
   "runtime/encryption.slow.test.ts",
 ]
 
