@@ -1,9 +1,8 @@
 // Stops a node before it changes its data directory, if its cluster is not ready for a rolling upgrade. The node would be cut
 // off from a member that is too old, and could no longer return to its former release.
 //
-// A directory in the format of the previous release's upgraded clusters proves that the cluster is ready. Any other directory
-// can only be part of a stopped upgrade, so no member may be running an earlier release. The node only shakes hands with the
-// members, so none marks it as up.
+// A directory that has neither finished the previous release's upgrade nor run this release can only be part of a stopped
+// upgrade, so no member may be running an earlier release. The node only shakes hands with the members, so none marks it as up.
 import { PREVIOUS_RELEASE, RELEASE, RELEASE_NAMES } from "../../coordinator/cluster/release.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
