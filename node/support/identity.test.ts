@@ -25,18 +25,18 @@ test("a directory of an earlier format keeps its host id, and only the previous 
   const before = saved()
   const after = await openIdentity(disk, directory, before.clusterName, ports)
   expect(before.formatVersion).toBe(1)
-  expect(after).toMatchObject({ ...before, formatVersion: 11, incarnation: before.incarnation + 1 })
+  expect(after).toMatchObject({ ...before, formatVersion: 12, incarnation: before.incarnation + 1 })
   expect(saved()).toEqual(after)
 })
 
 test("a directory of a later format, or of another cluster, is refused and stays as it is", async () => {
-  const later = { ...(await openIdentity(disk, directory, "ours", ports)), formatVersion: 13 }
+  const later = { ...(await openIdentity(disk, directory, "ours", ports)), formatVersion: 14 }
   await expect(openIdentity(disk, directory, "theirs", ports)).rejects.toThrow(
     "Saved cluster name ours != configured name theirs",
   )
   await writeStateFile(disk, directory, "identity", later)
   await expect(openIdentity(disk, directory, "ours", ports)).rejects.toThrow(
-    "was written by a newer release (format 13; this one knows 12)",
+    "was written by a newer release (format 14; this one knows 13)",
   )
   expect(saved()).toEqual(later)
 })
