@@ -108,9 +108,11 @@ test.each([
     await cluster.wait(outcomeOf(cluster, 1))
     const { scheduler } = cluster.simulation
     const beforeMicros = scheduler.nowMicros
-    for (let update = 0; update < 20; update++)
+    // Latencies are drawn, and the mean of a few updates varies by a tenth.
+    const updates = 400
+    for (let update = 0; update < updates; update++)
       expect(await cluster.wait(outcomeOf(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 'k' IF EXISTS"))).toBe(true)
-    expect((scheduler.nowMicros - beforeMicros) / 1000 / 20).toBeLessThan(maxMs)
+    expect((scheduler.nowMicros - beforeMicros) / 1000 / updates).toBeLessThan(maxMs)
   },
 )
 
