@@ -111,7 +111,7 @@ describe("the Cluster panel", () => {
 
   test("destructive commands are not reachable through the page", async () => {
     const post = (path: string): Promise<number> =>
-      fetch(`${ORIGIN}/cluster/${path}`, { method: "POST", headers: { origin: ORIGIN }, body: "[]" }).then(
+      fetch(`${ORIGIN}/cluster/v1/${path}`, { method: "POST", headers: { origin: ORIGIN }, body: "{}" }).then(
         ({ status }) => status,
       )
     expect([
