@@ -76,6 +76,7 @@ export async function runSeveralNodes(
       new LocalNode({
         ...placement,
         node: index + 1,
+        dataCenter: config.dataCenter,
         onClaim: () => true,
         args: () => [
           ...args.filter((arg) => index === 0 || arg !== "--begin"),

@@ -10,6 +10,7 @@ import { randomInt } from "node:crypto"
 import { accessSync, constants, mkdirSync, writeFileSync } from "node:fs"
 import { basename } from "node:path"
 import { STOP_SIGNALS } from "../../node/launcher/stop-requests.mjs"
+import { layoutOf } from "../../node/members/local-layout.ts"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { type ChaosOptions, parseChaosOptions, replayCommand } from "./chaos-options.ts"
 import { Secrets } from "./findings/secrets.ts"
@@ -85,7 +86,7 @@ async function runAll(options: Options, results: Results): Promise<void> {
   mkdirSync(options.report, { recursive: true })
   accessSync(options.report, constants.W_OK)
   for (let index = 0; index < runs; index++) {
-    const schedule = saved ?? generateSchedule(profile, seed + index, nodes, options.steer)
+    const schedule = saved ?? generateSchedule(profile, seed + index, { nodes, ...layoutOf(options) }, options.steer)
     progress(`Run ${index + 1} of ${runs}: ${replay ?? `seed ${schedule.seed}, profile ${profile}`}`)
     const run = await runOnce(schedule, options)
     const [failure] = failuresOf(run.report)

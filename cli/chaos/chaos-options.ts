@@ -1,6 +1,7 @@
 // The command line of `belvedere chaos`.
 import { Command, InvalidArgumentError, Option } from "commander"
 import { parseDuration } from "../../node/faults/fault-parser.ts"
+import type { Layout } from "../../node/members/local-layout.ts"
 import { commandText, shellWord } from "../local/command-text.ts"
 import { integer } from "../options/integer-option.ts"
 import { directoryPath } from "../options/path-option.ts"
@@ -10,7 +11,7 @@ import { EXIT } from "./run/user-command.ts"
 import { PROFILE_NAMES, type Profile } from "./schedule/profiles.ts"
 import { MAX_DURATION_MS, MAX_NODES, MAX_SEED, MIN_NODES } from "./schedule/schedule.ts"
 
-export interface ChaosOptions extends FailurePolicy {
+export interface ChaosOptions extends FailurePolicy, Partial<Layout> {
   readonly command: readonly string[]
   readonly profile: Profile
   readonly seed?: number
@@ -39,7 +40,7 @@ Example:
 Profiles:
   survivable  slow links, disks and replies, and short pauses: no errors at QUORUM
   timeouts    errors and dropped connections, before or after a write is applied
-  partitions  isolated nodes, cut links and lost messages
+  partitions  isolated nodes and data centres, cut links and lost messages
   bandwidth   2 Mbit/s between all nodes, or 200 kbit/s between two
   views       asynchronous views lag behind their tables
   all         all of these, and nodes that are stopped or killed
@@ -61,9 +62,24 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .option("--runs <count>", "try this many consecutive seeds, or replay this often", integer(1, MAX_RUNS), 1)
     .option("--init <path>", "run a CQL script, or a directory of them, before the command")
     .option("--nodes <count>", "number of nodes", integer(MIN_NODES, MAX_NODES), 3)
+    .option("--data-centers <count>", "assign nodes round-robin to datacenter1, datacenter2 …", integer(1, MAX_NODES))
+    .option(
+      "--racks <count>",
+      "assign the nodes of each data centre round-robin to rack1, rack2 …",
+      integer(1, MAX_NODES),
+    )
     .option("--native-port <port>", "client port (default: a free one)", integer(1, 65535 - MAX_NODES))
     .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", addNodeOption)
-    .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes", "steer"]))
+    .addOption(
+      new Option("--replay <file>", "use a saved schedule").conflicts([
+        "profile",
+        "seed",
+        "nodes",
+        "dataCenters",
+        "racks",
+        "steer",
+      ]),
+    )
     .option("--shrink", "stop at the first failing run, and remove the faults that it does not need")
     .option("--timeout <time>", "end the command after this time, such as 90s or 10m", duration)
     .option("--fail-on-findings", "exit with code 1 if the command succeeds but has findings that are not inferred")
@@ -82,7 +98,9 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.chaosFailed))
     .parse(args, { from: "user" })
   if (tool.args[0] === "") tool.error("error: the command is an empty string")
-  return { ...tool.opts<ChaosOptions>(), command: tool.args }
+  const options = tool.opts<ChaosOptions>()
+  if ((options.dataCenters ?? 1) > options.nodes) tool.error("error: --data-centers must not exceed --nodes")
+  return { ...options, command: tool.args }
 }
 
 /** Returns the command line that runs the same command on the same kind of cluster, under the schedule in `file`. */

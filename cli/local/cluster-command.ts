@@ -37,7 +37,8 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
       .option("--data <directory>", "the cluster's data directory", directoryPath, DEFAULT_DATA)
   add("status", "show the state of each node").action(({ data }: { data: string }) => runAction(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
-    const command = add(verb, description).argument("<nodes...>", "their names; node1 has the first address")
+    const others = verb === "replace" || verb === "remove" ? "" : ", or data centres"
+    const command = add(verb, description).argument("<nodes...>", `their names${others}; node1 has the first address`)
     if (verb === "start" || verb === "restart") {
       const help = "if the cluster rejects the node's data as stale on this start: stream it again, or keep it"
       command.addOption(new Option("--on-stale-data <action>", help).choices(["replace", "keep"]))

@@ -5,6 +5,7 @@
 // The exported interfaces are serialized as JSON by the control server; property names are part of the format.
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
 import type { JournalLine } from "./journal.ts"
+import { isNamed } from "../../node/faults/node-names.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import type { NodeWatch } from "../../node/admin/node-watch.ts"
@@ -16,6 +17,7 @@ export interface WatchedNode {
   readonly name: string
   readonly address: string
   readonly nativePort: number
+  readonly dataCenter: string
   /** The URL of the node's admin port, which serves the console. */
   readonly admin: string
   readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed"
@@ -91,15 +93,18 @@ export async function watchCluster(
   const [best] = answers.filter((answer) => answer !== null).toSorted((a, b) => b.up.length - a.up.length)
   const { ring = [], move = null } = best ?? {}
   const nodes = members.map((node, index): WatchedNode => {
-    const { name, address, nativePort, adminPort, state, isPaused } = node
+    const { name, address, nativePort, dataCenter, adminPort, state, isPaused } = node
     const report = answers[index] ?? null
     const common = {
       name,
       address,
       nativePort,
+      dataCenter,
       admin: `http://${address}:${adminPort}`,
       state: isPaused ? ("paused" as const) : state,
-      faults: cluster.faults.list.flatMap(({ fault, words }) => ("node" in fault && fault.node === name ? words : [])),
+      faults: cluster.faults.list.flatMap(({ fault, words }) =>
+        "node" in fault && fault.node !== null && isNamed(node, fault.node) ? words : [],
+      ),
       movement:
         move?.nodes.map(nameOf).includes(name) === true
           ? { activity: ACTIVITIES[move.kind], waitsFor: move.waitsFor.map(nameOf).filter((each) => each !== name) }

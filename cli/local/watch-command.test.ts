@@ -8,6 +8,7 @@ function node(name: string, up: readonly string[], requests: number): WatchedNod
     name,
     address: "127.0.0.1",
     nativePort: 9042,
+    dataCenter: "datacenter1",
     admin: "",
     state: "running",
     figures: {

@@ -52,6 +52,31 @@ test("a client at QUORUM gets no error under the default profile", async () => {
   expect(runs, error).toMatchObject([{ exitCode: 0, errors: [], findings: [], problems: [] }])
 })
 
+test("a run has the data centres and racks of `start`, and its schedule keeps them and can kill one", async () => {
+  const script = `"$0" "$1" shell -e "SELECT data_center, rack FROM system.peers" && echo "in $BELVEDERE_DATA_CENTER"; exit 3`
+  const layout = ["--data-centers", "2", "--racks", "2"]
+  const first = await chaos(...layout, "--profile", "none", "--", "sh", "-c", script, NODE, LAUNCHER)
+  for (const text of [/datacenter2 \| +rack1/, /datacenter1 \| +rack2/, /in datacenter1/])
+    expect(first.error).toMatch(text)
+
+  const path = first.runs[0]!.scheduleFile!
+  const faults = ["partition datacenter2", "kill datacenter1"]
+  writeSchedule(path, { ...readSchedule(path), steps: [{ waitMs: 0, durationMs: 300_000, faults }] })
+  const untilKilled = `
+    const { client, execute } = await import(process.argv[1])
+    await execute("SELECT * FROM shop.seats", []).catch(() => null)
+    const headers = { authorization: "Bearer " + process.env.BELVEDERE_CONTROL_TOKEN }
+    for (let left = 600; left > 0; left--) {
+      const { nodes } = await (await fetch(process.env.BELVEDERE_CONTROL_URL + "/v1/nodes", { headers })).json()
+      if (nodes.map(({ state }) => state).join() === "stopped,running,stopped") process.exit(0)
+      await new Promise((resolve) => setTimeout(resolve, 100))
+    }
+    process.exit(1)`
+  const { runs, error } = await chaos("--replay", path, ...INIT, "--", NODE, "-e", untilKilled, `${SHOP}/database.mjs`)
+  expect(runs, error).toMatchObject([{ exitCode: 0, problems: [], convergence: { state: "converged" } }])
+  expect(runs[0]!.faults.map(({ fault }) => fault).toSorted()).toEqual(faults.toSorted())
+})
+
 test("the nodes may require TLS", async () => {
   const certificates = makeCertificates()
   onTestFinished(() => certificates.remove())
@@ -144,6 +169,7 @@ test.each([
   [["--init", `${scratch.path}/bad.cql`, "--", "true"], 125, "bad.cql:1"],
   [["--replay", `${scratch.path}/bad.cql`, "--", "true"], 125, "not valid JSON"],
   [[`--node-option=--data=${scratch.path}/kept`, "--", "true"], 125, "chaos sets this option"],
+  [["--data-centers", "4", "--", "true"], 125, "--data-centers must not exceed --nodes"],
   [["--seed", "1"], 125, "missing required argument"],
 ])("%j exits with %i", async (args, code, message) => {
   writeFileSync(`${scratch.path}/bad.cql`, "CREATE NOTHING;")

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
+import { placementOf } from "../../node/members/local-layout.ts"
 import { SimulatedTestbed } from "../../simulation/testbeds/simulated-testbed.ts"
 import { createTables, operate, run } from "../simulated/members.ts"
 
@@ -35,8 +36,22 @@ test.each(["corrupt", "lose"])("%s damages a live file for good, and leaves its 
   await expect(damage()).rejects.toThrow("node3 is not running")
 })
 
+test("a data centre loses a file on each of its nodes, and an error names the files that are already lost", async () => {
+  const configure = (node: number) => placementOf({ dataCenters: 2, racks: 1 }, node - 1)
+  const bed = new SimulatedTestbed({ seed: 1, nodes: 3, warned: () => undefined, configure })
+  const { cluster } = bed
+  const damage = () => cluster.wait(bed.faults.add(["lose", "datacenter1", "ks.t"]))
+  await cluster.wait(bed.begin())
+  await createTables(cluster, 3)
+  await run(cluster, 1, "INSERT INTO ks.t (k) VALUES (1)", CONSISTENCY.all)
+  expect((await damage()).file).toMatch(/^node1\/\S+, node3\/\S+$/)
+  await run(cluster, 1, "INSERT INTO ks.t (k) VALUES (2)", CONSISTENCY.all)
+  cluster.kill(3)
+  await expect(damage()).rejects.toThrow("node3 is not running; already damaged: node1/")
+})
+
 test("a node that takes faults only through its admin port keeps its files", async () => {
-  const place = { name: "node1", address: "127.0.0.1", listenPort: 0, adminPort: 0 }
+  const place = { name: "node1", dataCenter: "datacenter1", address: "127.0.0.1", listenPort: 0, adminPort: 0 }
   const faults = new ClusterFaults([{ ...place, takesFaults: true, isPaused: false, resume() {} }])
   await expect(faults.add(["lose", "node1", "ks.t"])).rejects.toThrow("only in a local or simulated cluster")
 })

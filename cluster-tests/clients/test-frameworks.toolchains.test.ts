@@ -60,6 +60,11 @@ for (const { name, tools, build, passed } of FRAMEWORKS) {
       )
     })
 
+    test("works with two data centres", async () => {
+      const data = await runningCluster("--nodes", "4", "--data-centers", "2", "--racks", "2")
+      expect(await run(example, { BELVEDERE_DATA: data }, 0)).toMatch(passed)
+    })
+
     test("explains why there is no cluster", async () => {
       const directory = scratch()
       expect(await run(example, {}, 1)).toContain("cannot run not-installed: put belvedere on the PATH")
@@ -75,9 +80,9 @@ function scratch(): string {
 }
 
 /** Resolves with the data directory of a cluster that runs until the test ends. */
-async function runningCluster(): Promise<string> {
+async function runningCluster(...options: string[]): Promise<string> {
   const data = scratch()
-  const cluster = await launch("belvedere start", data, FIRST_ADDRESS, ["--empty"], NODE_OPTIONS)
+  const cluster = await launch("belvedere start", data, FIRST_ADDRESS, ["--empty", ...options], NODE_OPTIONS)
   onTestFinished(async () => {
     cluster.process.kill("SIGTERM")
     await cluster.exit

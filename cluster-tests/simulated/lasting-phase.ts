@@ -122,7 +122,10 @@ export function timeOf({ simulation: { clock } }: SimulatedCluster): Time {
 }
 
 function inject(cluster: SimulatedCluster, command: string, nodes: readonly number[]): void {
-  const fault = parseFault(command.split(" "), nodes.map(nameOf))
+  const fault = parseFault(
+    command.split(" "),
+    nodes.map((node) => ({ name: nameOf(node), dataCenter: cluster.node(node).parts.config.dataCenter })),
+  )
   const { hub } = cluster.simulation
   if (fault.kind === "partition") {
     const [senders = [], receivers = []] = fault.groups.map((group) => group.map(numberOf))

@@ -14,11 +14,11 @@
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { type Fault, FaultWordsError, type FileFault, parseFault } from "./fault-parser.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"
+import { type NamedNode, isNamed, nodesNamed } from "./node-names.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** A node that faults can be injected into. */
-export interface FaultyNode {
-  readonly name: string
+export interface FaultyNode extends NamedNode {
   readonly address: string
   readonly listenPort: number
   readonly adminPort: number
@@ -40,7 +40,7 @@ export interface ListedFault {
   /** The fault command as the user typed it. The name is part of the response of the control route GET /faults. */
   readonly words: string
   readonly fault: Fault
-  /** The path that a file fault has damaged. Such a fault does not enter the list. */
+  /** The paths that a file fault has damaged, separated by commas. Such a fault does not enter the list. */
   readonly file?: string
 }
 
@@ -67,17 +67,19 @@ export class ClusterFaults {
     return this.#list
   }
 
+  /** Returns the names of the nodes that a node's or a data centre's name stands for. Throws if there are none. */
+  namesOf(name: string): string[] {
+    return nodesNamed(this.#nodes, name).map((node) => node.name)
+  }
+
   /**
    * Parses a fault command and resolves when the fault is in effect. Throws FaultWordsError for an invalid command. If
    * any node rejects the fault, it is rolled back on all nodes.
    */
   async add(args: readonly string[]): Promise<ListedFault> {
-    const fault = parseFault(
-      args,
-      this.#nodes.map(({ name }) => name),
-    )
+    const fault = parseFault(args, this.#nodes)
     const listed: ListedFault = { number: ++this.#lastNumber, words: args.map(quoted).join(" "), fault }
-    if (fault.kind === "file") return { ...listed, file: await this.#enqueue(() => this.#damageFile(fault)) }
+    if (fault.kind === "file") return { ...listed, file: await this.#enqueue(() => this.#damageFiles(fault)) }
     if (fault.kind === "advance") this.#advancedMs += fault.ms
     this.#list = [...this.#list, listed]
     try {
@@ -101,6 +103,12 @@ export class ClusterFaults {
     for (const node of paused) node.resume()
     await this.sendToAll()
     return ending.length + paused.length
+  }
+
+  /** Tells all nodes about their links to a node that was just added, which the active faults may cover. */
+  async noteNewNode(): Promise<void> {
+    // A node that does not respond gets its complete set with the next change.
+    if (this.#list.length > 0) await this.sendToAll().catch(() => undefined)
   }
 
   /** Ends the faults of a node that has left the cluster, because the next new node gets its name. */
@@ -148,36 +156,42 @@ export class ClusterFaults {
     const faults = this.#list.map(({ fault }) => fault)
     const peers = this.#nodes.filter((peer) => peer !== node)
     const links = peers
-      .map((peer) => [formatEndpoint(peer.address, peer.listenPort), linkFault(faults, node.name, peer.name)] as const)
+      .map((peer) => [formatEndpoint(peer.address, peer.listenPort), linkFault(faults, node, peer)] as const)
       .filter(([, fault]) => fault !== null)
     let wallMs = 0 - this.#advancedMs
     for (const fault of faults) {
       if (fault.kind === "advance") wallMs += fault.ms
-      if (fault.kind === "clock" && fault.node === node.name) wallMs += fault.offsetMs
+      if (fault.kind === "clock" && isNamed(node, fault.node)) wallMs += fault.offsetMs
     }
     const laggingViews = faults.flatMap((fault) => (fault.kind === "view-lag" ? fault.view : []))
     return {
       ...NO_FAULTS,
       links: Object.fromEntries(links) as Record<string, LinkFault>,
       clock: { wallMs, advancedMs: this.#advancedMs },
-      disk: faults.flatMap((fault) => (fault.kind === "disk" && fault.node === node.name ? fault.faults : [])),
+      disk: faults.flatMap((fault) => (fault.kind === "disk" && isNamed(node, fault.node) ? fault.faults : [])),
       ...(laggingViews.length === 0 ? {} : { laggingViews }),
       replies: this.#list.flatMap(({ number, fault }) =>
-        fault.kind === "reply" && (fault.node ?? node.name) === node.name
+        fault.kind === "reply" && isNamed(node, fault.node ?? node.name)
           ? [{ ...fault.rule, id: number, salt: node.name }]
           : [],
       ),
     }
   }
 
-  async #damageFile(fault: FileFault): Promise<string> {
-    const node = this.#nodes.find(({ name }) => name === fault.node)
-    if (node?.damageFile === undefined)
-      throw new FaultWordsError("files can be damaged only in a local or simulated cluster")
-    if (node.isPaused) throw new FaultWordsError(`${node.name} is paused`)
-    return node.damageFile(fault).catch((cause: Error) => {
-      throw new FaultWordsError(cause.message, { cause })
-    })
+  /** Damage cannot be rolled back, so an error names the files of the nodes before the one that failed. */
+  async #damageFiles(fault: FileFault): Promise<string> {
+    const paths: string[] = []
+    try {
+      for (const node of nodesNamed(this.#nodes, fault.node)) {
+        if (node.damageFile === undefined) throw new Error("files can be damaged only in a local or simulated cluster")
+        if (node.isPaused) throw new Error(`${node.name} is paused`)
+        paths.push(await node.damageFile({ ...fault, node: node.name }))
+      }
+    } catch (cause) {
+      const damaged = paths.length === 0 ? "" : `; already damaged: ${paths.join(", ")}`
+      throw new FaultWordsError((cause as Error).message + damaged, { cause })
+    }
+    return paths.join(", ")
   }
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
@@ -220,16 +234,17 @@ function withoutNode(listed: ListedFault, name: string): ListedFault | null {
   return { ...listed, words: words.join(" "), fault: { ...fault, groups } }
 }
 
-function linkFault(faults: readonly Fault[], from: string, to: string): LinkFault | null {
+function linkFault(faults: readonly Fault[], from: NamedNode, to: NamedNode): LinkFault | null {
   const found = { ...NO_LINK_FAULT }
   const isLink = (link: readonly [string, string] | null): boolean =>
-    link === null || (link.includes(from) && link.includes(to))
+    link === null ||
+    (isNamed(from, link[0]) && isNamed(to, link[1])) ||
+    (isNamed(from, link[1]) && isNamed(to, link[0]))
   for (const fault of faults) {
     if (fault.kind === "partition") {
-      const [ours, theirs] = [from, to].map((name) => fault.groups.findIndex((group) => group.includes(name))) as [
-        number,
-        number,
-      ]
+      const sideOf = (node: NamedNode): number =>
+        fault.groups.findIndex((group) => group.some((name) => isNamed(node, name)))
+      const [ours, theirs] = [sideOf(from), sideOf(to)]
       if (ours === -1 || theirs === -1 || ours === theirs) continue
       if (!fault.isOneWay || ours === 0) found.losesSent = true
       if (!fault.isOneWay || theirs === 0) found.losesReceived = true

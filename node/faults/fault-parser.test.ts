@@ -1,11 +1,13 @@
 // Tests parsing the arguments of `belvedere fault`, and the fault settings that each node gets from them.
 import { expect, test } from "vitest"
+import { namedNodes } from "../members/local-layout.ts"
 import { ClusterFaults, type FaultyNode } from "./cluster-faults.ts"
 import { FAULT_USAGE, parseFault } from "./fault-parser.ts"
 import { readNodeFaults } from "./node-faults.ts"
 
 const NAMES = ["node1", "node2", "node3"]
-const parse = (args: string): unknown => parseFault(args.split(" "), NAMES)
+const NODES = namedNodes({ dataCenters: 2, racks: 1 }, 3)
+const parse = (args: string): unknown => parseFault(args.split(" "), NODES)
 
 test("every usage that the help shows is understood", () => {
   for (const [usage] of FAULT_USAGE) {
@@ -60,6 +62,14 @@ test.each([
   ["burn node1", 'unknown fault "burn"; the faults are partition, delay'],
   ["partition", "expected nodes"],
   ["partition node4", "there is no node4; the nodes are node1, node2, node3"],
+  [
+    "partition dc1",
+    "there is no dc1; the nodes are node1, node2, node3, and the data centres are datacenter1, datacenter2",
+  ],
+  ["partition node3 datacenter1", "on one side only"],
+  ["partition datacenter1,datacenter2", "no node is left"],
+  ["delay 1s node2-datacenter2", "expected two nodes"],
+  ["delay 1s datacenter1-datacenter3", "there is no datacenter3"],
   ["partition node1 node1,node2", "on one side only"],
   ["partition node1,node2,node3", "no node is left"],
   ["delay fast", "expected a time"],
@@ -101,6 +111,7 @@ test.each([
 function clusterOf(names: readonly string[]): { readonly nodes: FaultyNode[]; readonly faults: ClusterFaults } {
   const nodes = names.map((name, index) => ({
     name,
+    dataCenter: "datacenter1",
     address: `10.0.0.${index + 1}`,
     listenPort: 7000,
     adminPort: 7199,

@@ -4,11 +4,14 @@
 //     partition node1 node2,node3     one argument per group; a single group is cut off from all other nodes
 //     delay 50ms±20ms node1-node2     delays messages on one link, or on every link; "+-" means "±"
 //
-// FAULT_USAGE lists all commands. Nodes are named as in the local cluster, where node1 has the first address.
+// FAULT_USAGE lists all commands. Nodes are named as in the local cluster, where node1 has the first address. A data
+// centre's name is accepted wherever a node's is. A parsed fault keeps that name, so that the fault also covers a node
+// that joins the data centre later.
 import { MAX_BYTES_PER_SECOND, MIN_BYTES_PER_SECOND } from "../../runtime/real/link-faults.ts"
 import { ALL_VIEWS } from "../../coordinator/views/outbox/view-lag.ts"
 import type { DiskFault, DiskFaultKind } from "../../runtime/real/faulty-disk.ts"
 import { MAX_MS } from "./node-faults.ts"
+import { type NamedNode, dataCentersOf, nodesNamed } from "./node-names.ts"
 import {
   DISCONNECT_TIMES,
   REPLY_ERRORS,
@@ -18,7 +21,7 @@ import {
   consistencyOf,
 } from "./reply-rule.ts"
 
-/** The link between two nodes, or null for all links. */
+/** The links between two nodes or data centres, or null for all links. */
 type Link = readonly [string, string] | null
 
 /** Damage to one SSTable of a table. Unlike the other faults, it happens once and cannot be healed. */
@@ -45,6 +48,7 @@ export type Fault =
 /** Help text: an example of each fault command, and what it does. */
 export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["partition node1 node2,node3", "cut every link between the groups; one group alone is cut off from all others"],
+  ["partition datacenter1 datacenter2", "every fault takes a data centre in place of a node, and covers all its nodes"],
   ["partition node1 node2 --one-way", "drop only the messages from the first group to the others"],
   ["delay 50ms±20ms [node1-node2]", "delay messages, on one link or on all (±: also +-)"],
   ["drop 5% [node1-node2]", "drop a percentage of messages"],
@@ -76,8 +80,8 @@ export class FaultWordsError extends Error {}
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const DISK_SLOW_MS = 100
 
-/** Parses one fault command. Throws FaultWordsError if the arguments are invalid or name an unknown node. */
-export function parseFault(args: readonly string[], nodes: readonly string[]): Fault {
+/** Parses one fault command. Throws FaultWordsError if the arguments are invalid or have an unknown name. */
+export function parseFault(args: readonly string[], nodes: readonly NamedNode[]): Fault {
   const cursor = new FaultArgs(args, nodes)
   const verb = cursor.next("a fault")
   const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
@@ -93,9 +97,14 @@ const PARSERS: Readonly<Record<string, (cursor: FaultArgs) => Fault>> = {
     const isOneWay = cursor.flag("one-way")
     const groups: (readonly string[])[] = [cursor.group()]
     while (cursor.hasMore) groups.push(cursor.group())
-    const all = groups.flat()
+    const all = groups.flat().flatMap((name) => cursor.nodesNamed(name))
     if (new Set(all).size < all.length) throw new FaultWordsError("a node can be on one side only")
-    if (groups.length === 1) groups.push(cursor.nodes.filter((node) => !all.includes(node)))
+    if (groups.length === 1) {
+      // The other side of whole data centres is the other data centres, including the nodes that join them later.
+      const others = cursor.nodes.filter((node) => !all.includes(node))
+      const isByDataCenter = groups.flat().every((name) => dataCentersOf(all).includes(name))
+      groups.push(isByDataCenter ? dataCentersOf(others) : others.map(({ name }) => name))
+    }
     if (groups.some((group) => group.length === 0)) throw new FaultWordsError("no node is left on the other side")
     return { kind: "partition", groups, isOneWay }
   },
@@ -251,10 +260,10 @@ export function parseDuration(word: string): number {
  * positional arguments in order.
  */
 class FaultArgs {
-  readonly nodes: readonly string[]
+  readonly nodes: readonly NamedNode[]
   readonly #args: string[]
 
-  constructor(args: readonly string[], nodes: readonly string[]) {
+  constructor(args: readonly string[], nodes: readonly NamedNode[]) {
     this.#args = [...args]
     this.nodes = nodes
   }
@@ -290,9 +299,11 @@ class FaultArgs {
     return value
   }
 
+  nodesNamed(name: string): NamedNode[] {
+    return nodesNamed(this.nodes, name, (message) => new FaultWordsError(message))
+  }
   checkedNode(name: string): string {
-    if (!this.nodes.includes(name))
-      throw new FaultWordsError(`there is no ${name}; the nodes are ${this.nodes.join(", ")}`)
+    this.nodesNamed(name)
     return name
   }
   node(): string {
@@ -306,9 +317,9 @@ class FaultArgs {
   link(): Link {
     if (!this.hasMore) return null
     const word = this.next("a link")
-    const [one, other, ...rest] = word.split("-")
-    if (other === undefined || rest.length > 0 || one === other)
-      throw new FaultWordsError(`expected two nodes as in node1-node2, not "${word}"`)
-    return [this.checkedNode(one as string), this.checkedNode(other)]
+    const ends = word.split("-")
+    if (ends.length !== 2 || new Set(ends.flatMap((name) => this.nodesNamed(name))).size < 2)
+      throw new FaultWordsError(`expected two nodes or data centres, as in node1-node2, not "${word}"`)
+    return ends as [string, string]
   }
 }

@@ -9,7 +9,7 @@ import { retryWhileBusy } from "../../runtime/real/windows-files.ts"
 import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
-import { type Layout, placementArgs } from "../members/local-layout.ts"
+import { type Layout, layoutOf, placementArgs, placementOf } from "../members/local-layout.ts"
 import { isMemberDirectory } from "../support/member-directory.ts"
 
 export interface LocalClusterOptions {
@@ -86,11 +86,14 @@ export class LocalCluster {
 
   /** Adds a node without starting it. */
   add(): LocalNode {
-    return this.#addAt(this.#freeIndex())
+    const node = this.#addAt(this.#freeIndex())
+    void this.faults.noteNewNode()
+    return node
   }
 
   #addAt(index: number): LocalNode {
     const options = this.#options
+    const { layout = layoutOf() } = options
     const addresses = this.#hasOwnAddresses ? (options.addresses ?? Infinity) : 1
     const portOffset = Math.floor(index / addresses)
     const location = {
@@ -105,6 +108,7 @@ export class LocalCluster {
     const node: LocalNode = new LocalNode({
       node: index + 1,
       ...location,
+      dataCenter: placementOf(layout, index).dataCenter,
       args: () => [
         "--data",
         location.dataDirectory,
@@ -127,7 +131,7 @@ export class LocalCluster {
           ? ["--replace", `${location.address}:${location.listenPort}`, "--accept-loss"]
           : []),
         ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
-        ...(options.layout === undefined ? [] : placementArgs(options.layout, index)),
+        ...placementArgs(layout, index),
         "--cluster-name",
         options.clusterName ?? DEFAULTS.clusterName,
         ...(options.testing === false ? [] : this.#testingArgs(node)),

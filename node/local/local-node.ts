@@ -39,6 +39,8 @@ export interface LocalNodeSettings {
   readonly listenPort: number
   readonly adminPort: number
   readonly dataDirectory: string
+  /** The data centre that the node is expected to have. */
+  readonly dataCenter: string
   /** Returns the arguments that follow `belvedere node`. Called at each start. */
   readonly args: () => readonly string[]
   readonly onLine: (line: string) => void
@@ -51,7 +53,11 @@ export interface LocalNodeSettings {
 }
 
 /** A message from the node process on its IPC channel. Serialized as JSON. */
-export type NodeIpcMessage = { readonly ready: true } | { readonly claim: number } | NodeResponse | WorkReport
+export type NodeIpcMessage =
+  | { readonly ready: true; readonly dataCenter?: string }
+  | { readonly claim: number }
+  | NodeResponse
+  | WorkReport
 /** The parent's response to a `claim` message. Serialized as JSON. */
 export interface ClaimResponse {
   readonly claim: number
@@ -85,6 +91,8 @@ export class LocalNode {
   readonly listenPort: number
   readonly adminPort: number
   readonly dataDirectory: string
+  /** The node reports it when it is ready, because its own options or its data may name another one than expected. */
+  dataCenter: string
   /** How the previous process ended, or null if there was none. */
   lastEnd: NodeEnd | null = null
   readonly #settings: LocalNodeSettings
@@ -102,6 +110,7 @@ export class LocalNode {
     this.listenPort = settings.listenPort
     this.adminPort = settings.adminPort
     this.dataDirectory = settings.dataDirectory
+    this.dataCenter = settings.dataCenter
   }
 
   get state(): LocalNodeState {
@@ -226,6 +235,7 @@ export class LocalNode {
           return
         }
         if (this.#state === "starting") this.#state = "running"
+        this.dataCenter = message.dataCenter ?? this.dataCenter
         this.#settings.onReady()
         resolve()
       })

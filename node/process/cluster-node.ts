@@ -67,6 +67,10 @@ export class ClusterNode implements NodeRequests {
     return node
   }
 
+  get dataCenter(): string {
+    return this.#parts().config.dataCenter
+  }
+
   /** Finishes the requests in flight and then shuts down. Safe to call twice. */
   stop(): Promise<void> {
     return (this.#stopping ??= this.#end())

@@ -40,7 +40,7 @@ export async function runNodeProcess(given: NodeConfig, startConsole: StartConso
     stopOnSignals(node)
     serveRequests(node)
     restoreSignals()
-    process.send?.({ ready: true } satisfies NodeIpcMessage)
+    process.send?.({ ready: true, dataCenter: node.dataCenter } satisfies NodeIpcMessage)
   } catch (error) {
     log.error(`Exception encountered during startup: ${withAccessAdvice(error as Error, given.dataDirectory)}`)
     if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") log.error(portAdvice(error as { port?: number }, given))

@@ -16,6 +16,8 @@
 import { type DialectName, dialectNamed } from "../../data/schema/dialect.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "../../storage/tables/store-options.ts"
+import { dataCentersOf } from "../../node/faults/node-names.ts"
+import { type Layout, namedNodes, placementOf } from "../../node/members/local-layout.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { LinkConditions } from "../../runtime/simulated/simulated-pair.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -26,7 +28,7 @@ import { type SizesMode, drawSizes } from "./shrunken-sizes.ts"
 /** The property names are public: users write them in --knobs, in SIMULATION_KNOBS and in scenario files. */
 export interface Knobs {
   readonly nodes: number
-  /** With two data centres, odd-numbered nodes are in dc1 and even-numbered nodes in dc2. */
+  /** The nodes go to dc1, dc2 … in turn. */
   readonly dataCenters: number
   /** The number of racks per data centre. */
   readonly racks: number
@@ -101,7 +103,7 @@ export const SLOW_DISK: Partial<StoreOptions> = { alwaysWaitForDisk: true, block
 /** The minimum and maximum of the knobs that must be integers. */
 const INTEGER_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
   nodes: [1, 50],
-  dataCenters: [1, 2],
+  dataCenters: [1, 50],
   racks: [1, 50],
   copies: [1, 50],
   segmentBytes: [4096, 1 << 30],
@@ -141,7 +143,7 @@ export class Environment {
     this.seed = seed
     const drawn = draw(new SimulatedRandom(`environment ${seed}`))
     const knobs: Knobs = { ...drawn, ...fixed, ...knobsOf(process.env["SIMULATION_KNOBS"] ?? "") }
-    const dataCenters = Math.min(knobs.dataCenters, knobs.nodes)
+    const { dataCenters } = layoutOfKnobs(knobs)
     this.knobs = { ...knobs, dataCenters, copies: Math.min(knobs.copies, Math.floor(knobs.nodes / dataCenters)) }
     this.nodes = Array.from({ length: knobs.nodes }, (_, index) => index + 1)
   }
@@ -151,7 +153,9 @@ export class Environment {
     const { dataCenters, copies } = this.knobs
     if (dataCenters === 1)
       return { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(copies) }
-    return { class: "org.apache.cassandra.locator.NetworkTopologyStrategy", dc1: String(copies), dc2: String(copies) }
+    const names = dataCentersOf(namedNodes(layoutOfKnobs(this.knobs), dataCenters))
+    const factors = Object.fromEntries(names.map((name) => [name, String(copies)]))
+    return { class: "org.apache.cassandra.locator.NetworkTopologyStrategy", ...factors }
   }
   /** The replication options as a CQL map literal, for CREATE KEYSPACE. */
   get replicationText(): string {
@@ -192,7 +196,6 @@ export class Environment {
         ...options.storeOptions,
       },
       configure: (node) => {
-        const place = Math.floor((node - 1) / knobs.dataCenters)
         const config = options.configure?.(node)
         return {
           ...config,
@@ -202,8 +205,7 @@ export class Environment {
             ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }),
             maxUnansweredBytes: knobs.unansweredBytes,
           },
-          dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`,
-          rack: `rack${(place % knobs.racks) + 1}`,
+          ...placementOf(layoutOfKnobs(knobs), node - 1),
         }
       },
     }
@@ -246,6 +248,11 @@ export class Environment {
       .map(([name, value]) => `${name}=${value}`)
       .join(" ")
   }
+}
+
+/** Every data centre has a node from the start. */
+export function layoutOfKnobs({ nodes, dataCenters, racks }: Knobs): Layout {
+  return { dataCenters: Math.min(dataCenters, nodes), racks, prefix: "dc" }
 }
 
 function draw(random: Random): Knobs {

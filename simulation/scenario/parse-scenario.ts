@@ -10,8 +10,10 @@
 // comments and continuation lines.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { FAULT_USAGE, parseDuration, parseFault, splitArgs } from "../../node/faults/fault-parser.ts"
+import { type NamedNode, allNames } from "../../node/faults/node-names.ts"
 import { consistencyOf } from "../../node/faults/reply-rule.ts"
-import { FAULT_FREE_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
+import { namedNodes } from "../../node/members/local-layout.ts"
+import { FAULT_FREE_KNOBS, type Knobs, knobsOf, layoutOfKnobs } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
 import { logicalLines } from "./logical-lines.ts"
 import { type Tolerate, parseTolerate } from "./parse-tolerate.ts"
@@ -31,6 +33,7 @@ export type Action =
   | { readonly kind: "statement"; readonly statement: Statement; readonly expected: string | Statement | null }
   | { readonly kind: "eventually"; readonly action: Action }
   | { readonly kind: "repeat"; readonly actions: readonly Action[] }
+  /** Here and below, `nodes` may also name data centres. */
   | { readonly kind: "nodes"; readonly verbs: readonly NodeVerb[]; readonly nodes: readonly string[] }
   | { readonly kind: "nodetool"; readonly verb: string; readonly nodes: readonly string[] }
   | { readonly kind: "fault"; readonly args: readonly string[] }
@@ -80,10 +83,7 @@ export function parseScenario(source: string): Scenario {
         steps.push({
           line,
           text,
-          action: parseAction(
-            text,
-            Array.from({ length: nodes }, (_, node) => `node${node + 1}`),
-          ),
+          action: parseAction(text, namedNodes(layoutOfKnobs(knobs), nodes)),
         })
         if (text.toLowerCase() === "add") nodes++
       }
@@ -152,27 +152,27 @@ function workloadNames(args: readonly string[]): string[] {
     .filter((name) => name !== "")
 }
 
-function parseAction(text: string, names: readonly string[]): Action {
-  if (isStatement(text)) return parseExpectation(text, names)
+function parseAction(text: string, nodes: readonly NamedNode[]): Action {
+  if (isStatement(text)) return parseExpectation(text, nodes)
   const [word = "", ...args] = splitArgs(text)
   const verb = word.toLowerCase()
   const rest = text.slice(word.length).trim()
-  const nodesOf = (list: string): string[] => list.split(",").map((name) => knownNode(name.trim(), names))
+  const nodesOf = (list: string): string[] => list.split(",").map((name) => knownName(name.trim(), allNames(nodes)))
   if (FAULT_VERBS.has(verb)) {
     const fault = [verb, ...faultArgs(verb, rest)]
-    parseFault(fault, names)
+    parseFault(fault, nodes)
     return { kind: "fault", args: fault }
   }
   switch (verb) {
     case "eventually":
-      return { kind: verb, action: parseExpectation(rest, names) }
+      return { kind: verb, action: parseExpectation(rest, nodes) }
     case "repeat": {
       const [, count, line = ""] = /^(\d+)\s+(.+)$/s.exec(rest) ?? []
       if (!(Number(count) <= MAX_REPEATS)) throw new Error(`expected a count up to ${MAX_REPEATS}, and a statement`)
       const lines = Array.from({ length: Number(count) }, (_, index) => line.replaceAll("$i", String(index + 1)))
       return {
         kind: verb,
-        actions: lines.map((each) => (/^eventually\b/i.test(each) ? parseAction : parseExpectation)(each, names)),
+        actions: lines.map((each) => (/^eventually\b/i.test(each) ? parseAction : parseExpectation)(each, nodes)),
       }
     }
     case "wait":
@@ -202,31 +202,37 @@ function arrowIn(text: string): number | undefined {
   return [...text.matchAll(/'[^']*'|\$\$.*?\$\$|=>/g)].find(([match]) => match === "=>")?.index
 }
 
-function parseExpectation(text: string, names: readonly string[]): Action {
+function parseExpectation(text: string, nodes: readonly NamedNode[]): Action {
   const arrow = arrowIn(text)
-  const statement = parseStatement(text.slice(0, arrow).trim(), names)
+  const statement = parseStatement(text.slice(0, arrow).trim(), nodes)
   if (arrow === undefined) return { kind: "statement", statement, expected: null }
   const expected = text.slice(arrow + 2).trim()
   if (expected === "") throw new Error("expected a result after =>; write `nothing` for no rows")
   return {
     kind: "statement",
     statement,
-    expected: /^(?!error\b)(\w+\s+){0,2}SELECT\b/i.test(expected) ? parseStatement(expected, names) : expected,
+    expected: /^(?!error\b)(\w+\s+){0,2}SELECT\b/i.test(expected) ? parseStatement(expected, nodes) : expected,
   }
 }
 
-function parseStatement(line: string, names: readonly string[]): Statement {
+function parseStatement(line: string, nodes: readonly NamedNode[]): Statement {
   const [, node, first, rest = ""] = /^(?:(node\d+)\s+)?([A-Z_]+)\s+(.+)$/is.exec(line) ?? []
   if (first === undefined) throw new Error("expected a statement")
   const level = consistencyOf(first)
   return {
-    node: node === undefined ? null : knownNode(node, names),
+    node:
+      node === undefined
+        ? null
+        : knownName(
+            node,
+            nodes.map(({ name }) => name),
+          ),
     consistency: level ?? CONSISTENCY.quorum,
     text: level === null ? `${first} ${rest}` : rest,
   }
 }
 
-function knownNode(name: string, names: readonly string[]): string {
+function knownName(name: string, names: readonly string[]): string {
   const known = name.toLowerCase()
   if (!names.includes(known)) throw new Error(`expected one of ${names.join(", ")}, not "${name}"`)
   return known

@@ -15,7 +15,8 @@ export interface RealOptions {
 
 /**
  * Runs the scenario and then removes everything that it created. Of the knobs (simulation settings), only `nodes`,
- * `copies`, `dialect` and `sync` apply. Rejects if the scenario cannot run on this kind of testbed.
+ * `copies`, `dialect` and `sync` apply, and on processes `dataCenters` and `racks`. Rejects if the scenario cannot run
+ * on this kind of testbed.
  */
 export async function runForReal(
   scenario: Scenario,
@@ -25,7 +26,8 @@ export async function runForReal(
   const factories = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
   const { knobs } = environment
-  if (knobs.dataCenters > 1) throw new Error("only the simulator has several data centres")
+  if (image !== undefined && knobs.dataCenters > 1)
+    throw new Error("only the simulator and processes have several data centres")
   const hasDiskFaults = scenario.steps.some(({ text }) => /^disk-(full|error)/.test(text))
   const logged = (name: string, line: string): void => {
     if (/^(WARN|ERROR)/.test(line)) run.history.note(name, line)

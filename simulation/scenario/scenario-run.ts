@@ -114,10 +114,10 @@ export class ScenarioRun {
         for (const each of action.actions) await this.#do(each)
         return
       case "nodes":
-        for (const verb of action.verbs) await Promise.all(action.nodes.map((node) => bed.command(verb, node)))
+        for (const verb of action.verbs) await Promise.all(this.#nodesOf(action).map((node) => bed.command(verb, node)))
         return
       case "nodetool":
-        return void (await Promise.all(action.nodes.map((node) => bed.operate(node, action.verb, []))))
+        return void (await Promise.all(this.#nodesOf(action).map((node) => bed.operate(node, action.verb, []))))
       case "fault":
         return void (await bed.faults.add(action.args))
       case "wait":
@@ -130,9 +130,14 @@ export class ScenarioRun {
       case "check":
         return this.#check()
       case "tolerate":
-        await this.#tolerate(action)
+        await this.#tolerate({ ...action, nodes: this.#nodesOf(action) })
         return this.#check()
     }
+  }
+
+  /** Replaces each data centre with the nodes that it has now. */
+  #nodesOf({ nodes }: { readonly nodes: readonly string[] }): string[] {
+    return [...new Set(nodes.flatMap((name) => this.#bed.faults.namesOf(name)))]
   }
 
   async #seesAll(node: string): Promise<void> {

@@ -92,8 +92,25 @@ test("timelines show statements and faults, and values are escaped in HTML", asy
   expect(htmlTimeLine("<b>", ONE_ROW, result)).not.toContain("<b>")
 })
 
+test("a data centre stands for the nodes that it has at that step", async () => {
+  const { failure } = await run(`cluster nodes=3 dataCenters=3 racks=2 copies=1
+add
+node4 SELECT data_center, rack FROM system.local => 'dc1' | 'rack2'
+CREATE TABLE ks.t (k int PRIMARY KEY)
+remove node1
+kill dc1,dc2
+node3 LOCAL_QUORUM INSERT INTO ks.t (k) VALUES (1)
+start dc1
+flush dc1
+node4 LOCAL_QUORUM SELECT k FROM ks.t WHERE k = 2 => nothing
+node1 SELECT k FROM ks.t`)
+  expect(failure).toMatchObject({ step: { line: 11 }, message: expect.stringContaining("there is no node1") })
+})
+
 test.each([
   ["", "the scenario has no steps"],
+  ["cluster nodes=2 dataCenters=2\nkill dc3", "expected one of node1, node2, dc1, dc2"],
+  ["partition datacenter1", "the data centres are dc1"],
   ["cluster nodes=0", "from 1 to 50"],
   ["heal\nkill node4", "line 2: expected one of"],
   ["load sets", "no `check` follows"],

@@ -16,6 +16,7 @@ import { type NodeVerb, REAL_TIME, type Testbed, endFaults, eventually, leaveRin
 
 class Container implements FaultyNode {
   readonly name: string
+  readonly dataCenter = "dc1"
   /** The name of both the container and its volume. */
   readonly id: string
   readonly address: string
@@ -163,7 +164,7 @@ export class ContainerTestbed implements Testbed {
     const faults = this.faults.of(node)
     const environment = [
       "BELVEDERE_TESTING=1",
-      "CASSANDRA_DC=dc1",
+      `CASSANDRA_DC=${node.dataCenter}`,
       `CASSANDRA_LISTEN_ADDRESS=${node.address}`,
       `CASSANDRA_SEEDS=${this.#nodes.map(({ address }) => address).join(",")}`,
     ]

@@ -9,7 +9,7 @@ import type { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import { LocalCluster, canBind } from "../../node/local/local-cluster.ts"
 import { type Parameters, askNode } from "../../node/admin/admin-client.ts"
 import { type SocketClient, connect } from "../client/socket-client.ts"
-import type { Knobs } from "../cluster/environment.ts"
+import { type Knobs, layoutOfKnobs } from "../cluster/environment.ts"
 import { type NodeVerb, REAL_TIME, type Testbed, endFaults, leaveRing, named } from "./testbed.ts"
 
 export class ProcessTestbed implements Testbed {
@@ -26,22 +26,21 @@ export class ProcessTestbed implements Testbed {
   /**
    * Creates the testbed without starting it. Addresses and ports are random, to avoid other clusters on the machine.
    */
-  static async create(
-    { nodes, sync, dialect }: Knobs,
-    logged: (name: string, line: string) => void,
-  ): Promise<ProcessTestbed> {
+  static async create(knobs: Knobs, logged: (name: string, line: string) => void): Promise<ProcessTestbed> {
+    const { nodes, sync, dialect } = knobs
     const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
     const randomAddress = `127.${randomInt(1, 255)}.${randomInt(256)}.1`
     const port = randomInt(10_000, 30_000)
     return new ProcessTestbed(
       await LocalCluster.create({
         nodes,
+        layout: layoutOfKnobs(knobs),
         directory,
         firstAddress: (await canBind(randomAddress)) ? randomAddress : "127.0.0.1",
         nativePort: port,
         listenPort: port + 100,
         adminPort: port + 200,
-        nodeArguments: ["--commitlog-sync", sync, "--data-center", "dc1", "--dialect", dialectNamed(dialect).name],
+        nodeArguments: ["--commitlog-sync", sync, "--dialect", dialectNamed(dialect).name],
         output: (node, line) => logged(`node${node}`, line),
       }),
       directory,

@@ -29,6 +29,7 @@ export interface MachineWorld {
 export class SimulatedMachine implements FaultyNode {
   readonly node: number
   readonly name: string
+  readonly dataCenter: string
   readonly address: string
   readonly listenPort: number
   readonly nativePort: number
@@ -45,6 +46,7 @@ export class SimulatedMachine implements FaultyNode {
   constructor(node: number, config: NodeConfig, world: MachineWorld) {
     this.node = node
     this.name = `node${node}`
+    this.dataCenter = config.dataCenter
     this.address = config.address
     this.listenPort = config.listenPort
     this.nativePort = config.nativePort

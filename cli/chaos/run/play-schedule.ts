@@ -6,8 +6,8 @@
 // that they are meant for.
 import { setTimeout as sleep } from "node:timers/promises"
 import { splitArgs } from "../../../node/faults/fault-parser.ts"
+import { nodesNamed } from "../../../node/faults/node-names.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
-import { findNode } from "../../local/control/node-actions.ts"
 import type { InjectedFault } from "../report/report.ts"
 import { VIEW_LAG } from "../schedule/profiles.ts"
 import { type Step, processFault } from "../schedule/schedule.ts"
@@ -72,23 +72,26 @@ export async function playSchedule(
   return played
 }
 
-/** Resolves with a function that heals the fault, or with null if the command has already taken the node down. */
+/** Resolves with a function that heals the fault, or with null if the command has already taken the nodes down. */
 async function inject(cluster: LocalCluster, fault: string): Promise<Heal | null> {
   const target = processFault(fault)
   if (target === null) {
     const { number } = await cluster.faults.add(splitArgs(fault))
     return () => cluster.faults.heal([number])
   }
-  const node = findNode(cluster, target.node)
   // An update of faults that is on its way to a paused node would hold up all later updates.
   await cluster.faults.sendToAll()
-  if (node.state !== "running" || node.isPaused) return null
-  await node[target.verb]()
-  return async () => {
-    node.resume()
-    if (target.verb !== "pause" && node.state !== "running") await node.start()
-    await cluster.faults.sendTo(node)
-  }
+  const nodes = nodesNamed(cluster.nodes, target.node).filter(({ state, isPaused }) => state === "running" && !isPaused)
+  if (nodes.length === 0) return null
+  await Promise.all(nodes.map(async (node) => node[target.verb]()))
+  return () =>
+    Promise.all(
+      nodes.map(async (node) => {
+        node.resume()
+        if (target.verb !== "pause" && node.state !== "running") await node.start()
+        await cluster.faults.sendTo(node)
+      }),
+    )
 }
 
 function retried<T>(action: () => Promise<T>, attempts = MAX_ATTEMPTS): Promise<T> {

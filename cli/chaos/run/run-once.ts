@@ -21,9 +21,9 @@ export interface Run {
 const INTERRUPTED = { state: "unknown", problems: ["the run was interrupted"] } as const
 
 /** Rejects if the command could not be started. An interrupted run has findings, but no convergence check. */
-export function runOnce({ seed, nodes, steps }: Schedule, options: RunOptions): Promise<Run> {
+export function runOnce({ seed, steps, ...shape }: Schedule, options: RunOptions): Promise<Run> {
   const { interrupt, secrets } = options
-  return withTemporaryCluster(nodes, options, async ({ cluster, watchdog, logs, events, crashes, variables }) => {
+  return withTemporaryCluster(shape, options, async ({ cluster, watchdog, logs, events, crashes, variables }) => {
     const early = await injectEarly(cluster, steps)
     const startMs = Date.now()
     const ended = new AbortController()
@@ -51,6 +51,6 @@ export function runOnce({ seed, nodes, steps }: Schedule, options: RunOptions): 
       scheduleFile: null,
     }
     const log = logs.after(0).map(({ node, text }) => `${node} ${hide(text)}`)
-    return { report, schedule: { seed, nodes, steps: played.steps }, log }
+    return { report, schedule: { seed, ...shape, steps: played.steps }, log }
   })
 }

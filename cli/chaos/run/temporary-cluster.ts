@@ -5,6 +5,7 @@ import { join } from "node:path"
 import { type ControlEndpoint, readControlEndpoint } from "../../../node/local/control-endpoint.ts"
 import { LocalCluster } from "../../../node/local/local-cluster.ts"
 import { type LocalNode, endText } from "../../../node/local/local-node.ts"
+import { layoutOf } from "../../../node/members/local-layout.ts"
 import { REQUEST_FILE } from "../../../node/recording/request-record.ts"
 import { Connection } from "../../client/connection.ts"
 import { findFreePorts } from "../../local/free-addresses.ts"
@@ -13,6 +14,7 @@ import { Journal } from "../../local/journal.ts"
 import { connectionOptions, detectTls } from "../../local/local-connection.ts"
 import { serveControl } from "../../local/local-control.ts"
 import { waitForViewBuilds } from "../../local/view-builds.ts"
+import type { ClusterShape } from "../schedule/schedule.ts"
 import { waitUntilConnected } from "./recovery.ts"
 import { Watchdog } from "./watchdog.ts"
 
@@ -44,7 +46,7 @@ export interface TemporaryCluster {
 
 /** Calls `use` once the cluster is ready, and then kills the nodes and deletes their data. */
 export async function withTemporaryCluster<T>(
-  nodes: number,
+  { nodes, ...layout }: ClusterShape,
   options: ClusterOptions,
   use: (cluster: TemporaryCluster) => Promise<T>,
 ): Promise<T> {
@@ -56,6 +58,7 @@ export async function withTemporaryCluster<T>(
   const cluster = await LocalCluster.create({
     ...ports,
     nodes,
+    layout: layoutOf(layout),
     directory,
     nodeArguments: ["--record-requests", "--disposable", `--tokens=${TOKENS_PER_NODE}`, ...options.nodeArguments],
     output: (node, line) => logs.add(`node${node}`, line),

@@ -3,15 +3,19 @@
 // A profile has one or two lists of faults, and each step takes one fault from each list. A list is used up in random
 // order before any of its faults repeats. Steps start short, so that a brief command meets several faults, and grow
 // until they outlast request timeouts and the failure detector. Steering adds a fault for suspect writes to each step.
+import { type NamedNode, dataCentersOf } from "../../../node/faults/node-names.ts"
 import type { Random } from "../../../runtime/random.ts"
 import { IS_WINDOWS } from "../../../runtime/real/windows-files.ts"
 import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
-import { type Schedule, type Step, nodeNames } from "./schedule.ts"
+import { type ClusterShape, type Schedule, type Step, nodesOf } from "./schedule.ts"
 
 /** The random choices for one fault. `node` and `peer` differ. */
 interface Choices {
   readonly node: string
   readonly peer: string
+  /** The data centre of `node`, and the next one. */
+  readonly dataCenter: string
+  readonly nextDataCenter: string
   readonly delayMs: number
   /** The options that limit a reply rule to some of the requests. */
   readonly rate: string
@@ -84,6 +88,20 @@ const PROFILES = {
 export type Profile = keyof typeof PROFILES
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
+const slowDataCenter: Template = ({ dataCenter, nextDataCenter, delayMs }) =>
+  `delay ${delayMs}ms ${dataCenter}-${nextDataCenter}`
+const CUT_OFF_DATA_CENTERS: readonly Template[] = [
+  ({ dataCenter }) => `partition ${dataCenter}`,
+  ({ dataCenter }) => `partition ${dataCenter} --one-way`,
+]
+
+/** With several data centres, these join the profile's last list. */
+const BETWEEN_DATA_CENTERS: Partial<Record<Profile, readonly Template[]>> = {
+  survivable: [slowDataCenter],
+  partitions: CUT_OFF_DATA_CENTERS,
+  all: [...CUT_OFF_DATA_CENTERS, slowDataCenter],
+}
+
 /** A timeout shows how the application retries. A delay lets another client read the value that is being replaced. */
 const STEERED_EFFECTS: Partial<Record<Profile, string>> = {
   survivable: "--delay 20ms",
@@ -91,22 +109,25 @@ const STEERED_EFFECTS: Partial<Record<Profile, string>> = {
   all: "--applied",
 }
 
-export function generateSchedule(profile: Profile, seed: number, nodes: number, isSteered = true): Schedule {
+export function generateSchedule(profile: Profile, seed: number, shape: ClusterShape, isSteered = true): Schedule {
   const effect = isSteered ? STEERED_EFFECTS[profile] : undefined
   function* steps(): Generator<Step> {
     let ruleSeed = seed * 10
     let index = 0
-    for (const step of stepsOf(profile, new SimulatedRandom(seed), nodes)) {
+    for (const step of stepsOf(profile, new SimulatedRandom(seed), nodesOf(shape))) {
       const added = profile === "all" ? (ADDED_IN_TURN[index++ % ADDED_IN_TURN.length] ?? []) : []
       const steered = effect === undefined ? [] : [`reply ${effect} --suspect --rate 30% --seed ${ruleSeed++}`]
       yield { ...step, faults: [...step.faults, ...added, ...steered] }
     }
   }
-  return { seed, nodes, steps: { [Symbol.iterator]: steps } }
+  return { ...shape, seed, steps: { [Symbol.iterator]: steps } }
 }
 
-function* stepsOf(profile: Profile, random: Random, nodes: number): Generator<Step> {
-  const lists = PROFILES[profile].map((list) => shuffledForever(list, random))
+function* stepsOf(profile: Profile, random: Random, nodes: readonly NamedNode[]): Generator<Step> {
+  const added = dataCentersOf(nodes).length > 1 ? (BETWEEN_DATA_CENTERS[profile] ?? []) : []
+  const lists = PROFILES[profile].map((list, at, { length }) =>
+    shuffledForever(at === length - 1 ? [...list, ...added] : list, random),
+  )
   if (lists.length === 0) return
   for (let index = 0; ; index++) {
     const templates = lists.map((list) => list.next().value)
@@ -120,11 +141,15 @@ function* stepsOf(profile: Profile, random: Random, nodes: number): Generator<St
   }
 }
 
-function choose(random: Random, nodes: number): Choices {
-  const names = shuffledForever(nodeNames(nodes), random)
+function choose(random: Random, nodes: readonly NamedNode[]): Choices {
+  const shuffled = shuffledForever(nodes, random)
+  const { name, dataCenter } = shuffled.next().value
+  const dataCenters = dataCentersOf(nodes)
   return {
-    node: names.next().value,
-    peer: names.next().value,
+    node: name,
+    peer: shuffled.next().value.name,
+    dataCenter,
+    nextDataCenter: dataCenters[(dataCenters.indexOf(dataCenter) + 1) % dataCenters.length] as string,
     delayMs: 20 + random.below(60),
     rate: `--rate ${10 + random.below(31)}% --seed ${random.below(1000)}`,
   }

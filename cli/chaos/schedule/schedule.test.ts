@@ -4,16 +4,16 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, expect, test } from "vitest"
 import { type Profile, generateSchedule } from "./profiles.ts"
-import { type Step, readSchedule, writeSchedule } from "./schedule.ts"
+import { type ClusterShape, type Step, readSchedule, writeSchedule } from "./schedule.ts"
 import { shrinkSteps } from "./shrink.ts"
 
 const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
 const file = join(directory, "schedule.json")
 afterAll(() => rmSync(directory, { recursive: true }))
 
-function firstSteps(profile: Profile, seed: number, isSteered = true): Step[] {
+function firstSteps(profile: Profile, seed: number, isSteered = true, shape: ClusterShape = { nodes: 3 }): Step[] {
   const steps: Step[] = []
-  for (const step of generateSchedule(profile, seed, 3, isSteered).steps) if (steps.push(step) === 40) break
+  for (const step of generateSchedule(profile, seed, shape, isSteered).steps) if (steps.push(step) === 40) break
   return steps
 }
 
@@ -36,6 +36,21 @@ test.each([
 })
 
 test.each([
+  ["survivable", /^delay \d+ms datacenter1-datacenter2$/],
+  ["partitions", /^partition datacenter2$/],
+  ["all", /^partition datacenter\d --one-way$/],
+] as const)("with two data centres, the profile %s has the fault %s and can be saved", (profile, fault) => {
+  const shape = { nodes: 4, dataCenters: 2, racks: 2 }
+  const steps = firstSteps(profile, 7, true, shape)
+  expect(steps.flatMap(({ faults }) => faults)).toContainEqual(expect.stringMatching(fault))
+  writeSchedule(file, { seed: 7, ...shape, steps })
+  expect(readSchedule(file)).toEqual({ seed: 7, ...shape, steps })
+})
+
+test.each([
+  [{ dataCenters: 4 }, '"dataCenters" must be a whole number from 1 to 3'],
+  [{ racks: 0 }, '"racks" must be'],
+  [{ steps: [{ faults: ["kill datacenter2"] }] }, "must name one of node1, node2, node3, datacenter1"],
   [{ version: 2 }, '"version": 1'],
   [{ nodes: 1 }, '"nodes" must be'],
   [{ steps: [null] }, '"faults" must be'],

@@ -3,9 +3,12 @@
 //   {"version": 1, "seed": 7, "nodes": 3, "steps": [
 //     {"waitMs": 0, "durationMs": 800, "faults": ["kill node2", "reply --applied --rate 20% --seed 41"]}]}
 //
+// The optional "dataCenters" and "racks" default to 1.
 // Steps run one after another. Each waits, injects its faults, keeps them for its duration, and heals them.
 import { readFileSync, writeFileSync } from "node:fs"
 import { parseFault, splitArgs } from "../../../node/faults/fault-parser.ts"
+import { type NamedNode, allNames, isNamed } from "../../../node/faults/node-names.ts"
+import { type Layout, layoutOf, namedNodes } from "../../../node/members/local-layout.ts"
 
 export const MIN_NODES = 3
 export const MAX_NODES = 20
@@ -18,13 +21,16 @@ const PROCESS_VERBS = ["kill", "stop", "pause"] as const
 export interface Step {
   readonly waitMs: number
   readonly durationMs: number
-  /** Each is the arguments of `belvedere fault`, or `kill NODE` or `stop NODE`. */
+  /** Each is the arguments of `belvedere fault`, or `kill NAME` or `stop NAME`. */
   readonly faults: readonly string[]
 }
 
-export interface Schedule {
-  readonly seed: number
+export interface ClusterShape extends Partial<Layout> {
   readonly nodes: number
+}
+
+export interface Schedule extends ClusterShape {
+  readonly seed: number
   /** Endless if it comes from a profile. */
   readonly steps: Iterable<Step>
 }
@@ -33,8 +39,8 @@ export interface SavedSchedule extends Schedule {
   readonly steps: readonly Step[]
 }
 
-export function nodeNames(count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `node${index + 1}`)
+export function nodesOf(shape: ClusterShape): NamedNode[] {
+  return namedNodes(layoutOf(shape), shape.nodes)
 }
 
 /** Returns the parts of a fault that acts on a node's process, or null for any other fault. */
@@ -44,8 +50,8 @@ export function processFault(fault: string): { verb: (typeof PROCESS_VERBS)[numb
   return verb === undefined ? null : { verb, node: rest.join(" ") }
 }
 
-export function writeSchedule(path: string, { seed, nodes, steps }: SavedSchedule): void {
-  writeFileSync(path, `${JSON.stringify({ version: VERSION, seed, nodes, steps }, null, 2)}\n`)
+export function writeSchedule(path: string, { seed, nodes, dataCenters, racks, steps }: SavedSchedule): void {
+  writeFileSync(path, `${JSON.stringify({ version: VERSION, seed, nodes, dataCenters, racks, steps }, null, 2)}\n`)
 }
 
 /** Throws an error that names the file and what is wrong with it. */
@@ -55,21 +61,27 @@ export function readSchedule(path: string): SavedSchedule {
     if (given["version"] !== VERSION || !Array.isArray(given["steps"]))
       throw new Error(`expected a schedule with "version": ${VERSION} and a list of "steps"`)
     const nodes = integerField(given, "nodes", MIN_NODES, MAX_NODES)
-    const steps = given["steps"].map((step) => readStep(fieldsOf(step), nodeNames(nodes)))
-    return { seed: integerField(given, "seed", 0, Number.MAX_SAFE_INTEGER), nodes, steps }
+    const shape = {
+      nodes,
+      ...("dataCenters" in given && { dataCenters: integerField(given, "dataCenters", 1, nodes) }),
+      ...("racks" in given && { racks: integerField(given, "racks", 1, MAX_NODES) }),
+    }
+    const steps = given["steps"].map((step) => readStep(fieldsOf(step), nodesOf(shape)))
+    return { seed: integerField(given, "seed", 0, Number.MAX_SAFE_INTEGER), ...shape, steps }
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`, { cause: error })
   }
 }
 
-function readStep(given: Record<string, unknown>, names: readonly string[]): Step {
+function readStep(given: Record<string, unknown>, nodes: readonly NamedNode[]): Step {
   const { faults } = given
   if (!Array.isArray(faults) || !faults.every((fault) => typeof fault === "string"))
     throw new Error('"faults" must be a list of strings')
   for (const fault of faults) {
-    const node = processFault(fault)?.node
-    if (node === undefined) parseFault(splitArgs(fault), names)
-    else if (!names.includes(node)) throw new Error(`"${fault}" must name one of ${names.join(", ")}`)
+    const name = processFault(fault)?.node
+    if (name === undefined) parseFault(splitArgs(fault), nodes)
+    else if (!nodes.some((node) => isNamed(node, name)))
+      throw new Error(`"${fault}" must name one of ${allNames(nodes).join(", ")}`)
   }
   return {
     waitMs: integerField(given, "waitMs", 0, MAX_DURATION_MS),

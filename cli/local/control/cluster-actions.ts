@@ -1,6 +1,7 @@
 // What the control server does to the cluster as a whole: describe, heal, reset and snapshot.
 import { setTimeout as sleep } from "node:timers/promises"
 import { askNode } from "../../../node/admin/admin-client.ts"
+import { isNamed } from "../../../node/faults/node-names.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
 import { ownVersion } from "../../../node/support/own-version.ts"
@@ -31,8 +32,8 @@ export async function describeCluster({ cluster: { nodes }, directory }: Control
 }
 
 /**
- * Ends the faults with these ids, and makes the named nodes and those with one of the disk faults serve again. Faults
- * and nodes that no longer exist are skipped: a `--once` rule ends by itself.
+ * Ends the faults with these ids, and makes the named nodes and data centres, and those with one of the disk faults,
+ * serve again. Faults and nodes that no longer exist are skipped: a `--once` rule ends by itself.
  */
 export async function healCluster(
   cluster: LocalCluster,
@@ -41,7 +42,7 @@ export async function healCluster(
 ): Promise<string> {
   const ending = cluster.faults.list.filter(({ number }) => ids.includes(number))
   const withDiskFault = ending.flatMap(({ fault }) => (fault.kind === "disk" ? [fault.node] : []))
-  const nodes = cluster.nodes.filter(({ name }) => names.includes(name) || withDiskFault.includes(name))
+  const nodes = cluster.nodes.filter((node) => [...names, ...withDiskFault].some((name) => isNamed(node, name)))
   // An empty list would end every fault.
   if (ending.length > 0) await cluster.faults.heal(ids)
   await Promise.all(

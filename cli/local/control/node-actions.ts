@@ -1,5 +1,6 @@
 // What the control server does to nodes: report, add, and the verbs of `belvedere cluster`.
 import { type Target, askNode } from "../../../node/admin/admin-client.ts"
+import { nodesNamed } from "../../../node/faults/node-names.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { LocalNode, LocalNodeState } from "../../../node/local/local-node.ts"
 import { joinedText } from "../command-text.ts"
@@ -13,6 +14,7 @@ export interface NodeReport {
   readonly name: string
   readonly address: string
   readonly nativePort: number
+  readonly dataCenter: string
   readonly state: LocalNodeState
   readonly isPaused: boolean
   readonly pid: number | null
@@ -96,15 +98,30 @@ export const NODE_ACTIONS: Readonly<Record<NodeVerb, NodeAction>> = {
   },
 }
 
-/** Performs `verb` on the node that the path names, and resolves with a result message. */
-export function commandNode({ cluster, parameters, url }: RouteContext, verb: string): Promise<string> {
-  const node = findNode(cluster, parameters["node"] as string)
+/** The verbs that fail for a node in the wrong state, with the test for the right one. */
+const APPLIES_TO: Partial<Record<NodeVerb, (node: LocalNode) => boolean>> = {
+  kill: ({ state }) => state !== "stopped",
+  pause: ({ state }) => state !== "stopped",
+  resume: ({ isPaused }) => isPaused,
+}
+
+/** Performs `verb` on the node or data centre that the path names, and resolves with a result message for each node. */
+export async function commandNode({ cluster, parameters, url }: RouteContext, verb: string): Promise<string> {
+  const name = parameters["node"] as string
+  const nodes = nodesNamed(cluster.nodes, name, (message) => new ControlError(404, message))
   const nodeVerb = NODE_VERBS.find((each) => each === verb)
   if (nodeVerb === undefined) throw new ControlError(404, `known verbs (use POST): ${NODE_VERBS.join(", ")}`)
   const action = url.searchParams.get("on-stale-data")
   if (action !== null && (!["start", "restart"].includes(nodeVerb) || !["replace", "keep"].includes(action)))
     throw new ControlError(400, "on-stale-data must be replace or keep, and applies only to start and restart")
-  return NODE_ACTIONS[nodeVerb](node, cluster, action === null ? [] : ["--on-stale-data", action])
+  if (["replace", "remove"].includes(nodeVerb) && nodes.some((node) => node.name !== name))
+    throw new ControlError(400, `${nodeVerb} deletes data, so it takes a node and not the data centre ${name}`)
+  const args = action === null ? [] : ["--on-stale-data", action]
+  // Nodes in the wrong state are skipped. If all of them are, the verb reports that.
+  const fitting = nodes.filter((node) => APPLIES_TO[nodeVerb]?.(node) ?? true)
+  const results = (fitting.length > 0 ? fitting : nodes).map((node) => NODE_ACTIONS[nodeVerb](node, cluster, args))
+  await Promise.allSettled(results)
+  return (await Promise.all(results)).join("; ")
 }
 
 export function findNode({ nodes }: LocalCluster, name: string): LocalNode {
@@ -125,12 +142,22 @@ export async function bootstrapNode(node: LocalNode): Promise<string> {
 
 export async function reportNode(node: LocalNode): Promise<NodeReport> {
   const stoppedBy = await failureOf(node)
-  const { name, address, nativePort, state, isPaused, lastEnd } = node
+  const { name, address, nativePort, dataCenter, state, isPaused, lastEnd } = node
   const end =
     lastEnd === null
       ? null
       : { code: lastEnd.code, signal: lastEnd.signal, atMs: lastEnd.atMs, wasAsked: lastEnd.wasAsked }
-  return { name, address, nativePort, state, isPaused, stoppedBy, pid: node.process?.pid ?? null, lastEnd: end }
+  return {
+    name,
+    address,
+    nativePort,
+    dataCenter,
+    state,
+    isPaused,
+    stoppedBy,
+    pid: node.process?.pid ?? null,
+    lastEnd: end,
+  }
 }
 
 function otherActiveNodes({ nodes }: LocalCluster, node: LocalNode): LocalNode[] {

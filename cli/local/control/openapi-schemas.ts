@@ -21,6 +21,7 @@ export const SCHEMAS = {
     address: STRING,
     nativePort: field("integer", "The port for drivers."),
     adminPort: field("integer", "The port for nodetool, metrics and the console."),
+    dataCenter: field("string", "For example `datacenter1`."),
     state: { type: "string", enum: ["stopped", "starting", "running", "stopping"] },
     isPaused: field("boolean", "Whether the process is suspended."),
     pid: nullable("integer", "Null while the node is stopped."),
@@ -55,7 +56,7 @@ export const SCHEMAS = {
     description: "With neither field, everything is healed. Faults and nodes that no longer exist are skipped.",
     properties: {
       faults: list(field("integer", "The id of a fault to end.")),
-      nodes: list({ ...field("string", "A node to start or resume."), pattern: "^node\\d+$" }),
+      nodes: list(field("string", "A node to start or resume, or a data centre for all its nodes.")),
     },
     additionalProperties: false,
   },

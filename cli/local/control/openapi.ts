@@ -19,7 +19,8 @@ const PATHS = {
     post: operation("commandNode", "Perform an action on a node", "Done", {
       description:
         "`stop` drains the node, and `kill` does not. `pause` suspends the process with its sockets open. `replace` " +
-        "deletes the node's data and streams it from the others. `remove` takes the node out of the ring for good.",
+        "deletes the node's data and streams it from the others. `remove` takes the node out of the ring for good. " +
+        "The other actions also take a data centre as `node`, and act on all its nodes.",
       parameters: [
         NODE,
         inPath("action", { type: "string", enum: NODE_VERBS }),

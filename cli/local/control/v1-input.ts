@@ -12,13 +12,19 @@ export function faultArgs(body: unknown): readonly string[] {
 }
 
 /** Returns null if the body selects nothing in particular, which means everything. */
-export function healSelection(body: unknown = {}): { faults: readonly number[]; nodes: readonly string[] } | null {
+export function healSelection(
+  dataCenters: readonly string[],
+  body: unknown = {},
+): { faults: readonly number[]; nodes: readonly string[] } | null {
   const fields = fieldsOf(body, ["faults", "nodes"])
   if (Object.keys(fields).length === 0) return null
   const { faults = [], nodes = [] } = fields
   if (!isListOf(faults, Number.isInteger)) throw new ControlError(400, "faults must be a list of fault ids")
-  if (!isListOf(nodes, (name) => typeof name === "string" && /^node\d+$/.test(name)))
-    throw new ControlError(400, 'nodes must be a list of names such as "node2"')
+  if (!isListOf(nodes, (name) => typeof name === "string" && (/^node\d+$/.test(name) || dataCenters.includes(name))))
+    throw new ControlError(
+      400,
+      `nodes must be a list of names such as "node2", or of the data centres ${dataCenters.join(", ")}`,
+    )
   return { faults: faults as number[], nodes: nodes as string[] }
 }
 

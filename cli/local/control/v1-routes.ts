@@ -1,5 +1,6 @@
 // The public control API. openapi.ts describes these routes.
 import type { ListedFault } from "../../../node/faults/cluster-faults.ts"
+import { dataCentersOf } from "../../../node/faults/node-names.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
 import { describeCluster, healCluster, resetCluster, snapshotCluster } from "./cluster-actions.ts"
 import { addedText } from "./fault-actions.ts"
@@ -67,7 +68,7 @@ export const V1_ROUTES: readonly Route[] = [
     path: "/v1/heal",
     async handle(context) {
       const { cluster, body } = context
-      const { faults, nodes } = healSelection(body) ?? {
+      const { faults, nodes } = healSelection(dataCentersOf(cluster.nodes), body) ?? {
         faults: cluster.faults.list.map(({ number }) => number),
         nodes: cluster.nodes.map(({ name }) => name),
       }
@@ -105,8 +106,7 @@ export const V1_ROUTES: readonly Route[] = [
 ]
 
 async function describeNode(node: LocalNode): Promise<object> {
-  const { name, address, nativePort, state, isPaused, pid, stoppedBy, lastEnd } = await reportNode(node)
-  return { name, address, nativePort, adminPort: node.adminPort, state, isPaused, pid, stoppedBy, lastEnd }
+  return { ...(await reportNode(node)), adminPort: node.adminPort }
 }
 
 function describeFault({ number, words }: ListedFault): object {
