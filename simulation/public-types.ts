@@ -3,6 +3,9 @@
 /** The name of a node. "node1" is the node with the first address. */
 export type NodeName = `node${number}`
 
+/** The name of a data centre, which stands for all its nodes. node1 is in "datacenter1". */
+export type DataCenterName = `datacenter${number}`
+
 /** The name of a consistency level. */
 export type ConsistencyName =
   | "ANY"

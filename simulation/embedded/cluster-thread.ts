@@ -4,7 +4,6 @@
 import { enableCompileCache, flushCompileCache, getCompileCacheDir } from "node:module"
 import { join } from "node:path"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"
-import type { DialectName } from "../../data/schema/dialect.ts"
 import { Scripts } from "../../runtime/real/run-script.ts"
 import type * as Nodes from "./embedded-nodes.ts"
 
@@ -22,8 +21,8 @@ const loaded = import.meta.url.endsWith(".ts")
 const { EmbeddedNodes, findFreeEndpoints } = loaded
 // Flush explicitly, because a terminated thread does not write its compile cache.
 flushCompileCache()
-const options = workerData as { nodes: number; activity: boolean; dialect: DialectName }
-const nodes = new EmbeddedNodes(await findFreeEndpoints(options.nodes), options.activity, options.dialect)
+const options = workerData as Nodes.EmbeddedOptions
+const nodes = new EmbeddedNodes(await findFreeEndpoints(options.nodes), options)
 const port = parentPort as MessagePort
 port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "runner">, ...unknown[]]) =>
   nodes.runner.inject(() => {

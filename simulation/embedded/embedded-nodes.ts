@@ -14,6 +14,9 @@ import { fillDepthOf, fillingViews } from "../../data/views/fills.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { parseDuration, splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
+import { type Layout, placementOf } from "../../node/members/local-layout.ts"
+import { run as password } from "../../node/security/password-job.ts"
+import { OPEN, SUPERUSER } from "../../node/settings/security-settings.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
 import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
@@ -30,11 +33,23 @@ export interface Endpoint {
   readonly port: number
 }
 
+/** The validated options of `startCluster`. */
+export interface EmbeddedOptions {
+  readonly nodes: number
+  readonly layout: Layout
+  /** Null if the cluster has no logins. */
+  readonly superuserPassword: string | null
+  readonly hasActivity: boolean
+  readonly dialect: DialectName
+}
+
 /** The simulated latency of links and disks. */
 const LATENCY_MS = 0.01
 const PORT_ATTEMPTS = 50
 const FILL_TIMEOUT_MS = 10_000
 const MIN_STEP_MS = 1000
+/** The lowest cost of bcrypt, because a hash holds up the thread that all nodes share. */
+const HASH_ROUNDS = 4
 
 /**
  * Finds a free endpoint for each node. Nodes get separate loopback addresses and one common port, because some drivers
@@ -61,28 +76,36 @@ export async function findFreeEndpoints(nodes: number): Promise<Endpoint[]> {
 export class EmbeddedNodes {
   readonly runner: RealTimeRunner
   readonly #dialect: DialectName
+  /** The role that executes scripts, or null if the cluster has no logins. */
+  readonly #role: string | null
   readonly #bed: SimulatedTestbed
   readonly #endpoints: readonly Endpoint[]
   readonly #skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
   /** After a fault, a write may be waiting in a hint, the batch log or a Paxos round, while its table is still empty. */
   #hadFault = false
 
-  constructor(endpoints: readonly Endpoint[], hasActivity: boolean, dialect: DialectName) {
+  constructor(endpoints: readonly Endpoint[], { layout, superuserPassword, hasActivity, dialect }: EmbeddedOptions) {
     this.#endpoints = endpoints
     this.#dialect = dialect
+    this.#role = superuserPassword === null ? null : SUPERUSER
+    const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword, hashRounds: HASH_ROUNDS }
     this.#bed = new SimulatedTestbed({
       seed: randomInt(2 ** 47),
       nodes: endpoints.length,
       metadataLagMs: 0,
       warned: () => undefined,
       onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
-      simulation: { conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 } },
+      simulation: {
+        bodies: { password },
+        conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 },
+      },
       configure: (node) => {
         const { address, port } = endpoints[node - 1] as Endpoint
         return {
           clusterName: "Test Cluster",
           dialect,
-          rack: "rack1",
+          ...placementOf(layout, node - 1),
+          ...(superuserPassword !== null && { security }),
           address,
           broadcastAddress: address,
           nativePort: port,
@@ -114,6 +137,7 @@ export class EmbeddedNodes {
     const awake = this.#bed.machines.find(({ name, isPaused }) => !isPaused && this.#bed.isRunning(name))
     if (awake === undefined) throw new Error("no node is running")
     const client = new SimulatedClient(this.#bed.partsOf(awake.name).handler)
+    Object.assign(client.state, { role: this.#role })
     for (const text of rest === "" ? statements : [...statements, rest]) await client.query(text)
   }
 
@@ -139,13 +163,14 @@ export class EmbeddedNodes {
 
   async command(verb: NodeVerb, name: string): Promise<void> {
     this.#hadFault = true
-    await this.#bed.command(verb, name)
+    const names = this.#bed.faults.namesOf(name)
+    await Promise.all(names.map((each) => this.#bed.command(verb, each)))
     if (verb === "start" || verb === "resume") await this.#untilStableIfFaultFree()
     if (verb !== "kill") return
-    const { node } = named(this.#bed.machines, name)
+    const killed = names.map((each) => named(this.#bed.machines, each).node)
     await eventually(this.#bed.time, async () => {
       const isMissed = this.#bed.cluster.running.every(
-        (other) => other.process.clock.isPaused || !other.liveness.isAlive(node),
+        (other) => other.process.clock.isPaused || !killed.some((node) => other.liveness.isAlive(node)),
       )
       if (!isMissed) throw new Error(`${name} is still marked as up`)
     })
@@ -161,7 +186,7 @@ export class EmbeddedNodes {
     await bed.heal()
     await bed.begin()
     const system = new Set(systemKeyspaces(dialectNamed(this.#dialect)).map(({ name }) => name))
-    const { schema } = bed.partsOf("node1").metadata.current()
+    const { schema, roles } = bed.partsOf("node1").metadata.current()
     const stores = bed.cluster.running.map(({ store }) => store)
     for (const keyspace of schema.keyspaces.values()) {
       const { name } = keyspace
@@ -172,6 +197,8 @@ export class EmbeddedNodes {
       const truncations = tables.map((table) => `TRUNCATE "${name}"."${table.name}"`)
       await this.execute(dropsSchema ? `DROP KEYSPACE "${name}"` : truncations.join(";"))
     }
+    for (const { name } of dropsSchema ? roles.roles : [])
+      if (name !== SUPERUSER) await this.execute(`DROP ROLE '${name.replaceAll("'", "''")}'`)
     this.#hadFault = false
     for (const {
       executor: { activity },

@@ -6,12 +6,13 @@
 import { Worker } from "node:worker_threads"
 import { type DialectName, dialectNamed } from "../../data/schema/dialect.ts"
 import { checkNodeVersion } from "../../node/launcher/node-version.mjs"
-import type { Activity, NodeName } from "../public-types.ts"
+import type { Activity, DataCenterName, NodeName } from "../public-types.ts"
 
 export type {
   Activity,
   Client,
   ConsistencyName,
+  DataCenterName,
   NodeName,
   ResultSet,
   StatementFailure,
@@ -22,10 +23,23 @@ import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 export { type LiveChange, type LiveUpdate, type SubscribeOptions, subscribe } from "./subscribe.ts"
 
+const MAX_NODES = 50
+/** The limit of bcrypt. */
+const MAX_PASSWORD_BYTES = 72
+
 /** The options of `startCluster`. */
 export interface ClusterOptions {
   /** The number of nodes, from 1 to 50. Defaults to 1. */
   readonly nodes?: number
+  /** The number of data centres, from 1 to `nodes`. The nodes go to datacenter1, datacenter2 … in turn. Defaults to 1. */
+  readonly dataCenters?: number
+  /** The number of racks in each data centre, from 1 to 50. Its nodes go to rack1, rack2 … in turn. Defaults to 1. */
+  readonly racks?: number
+  /**
+   * Turns on logins and permissions, and sets the password of the superuser `cassandra`, of 1 to 72 bytes. `schema`,
+   * `execute` and `clientOptions` use that role. By default there are no logins.
+   */
+  readonly superuserPassword?: string
   /** The CQL dialect: "cassandra-5" (the default), "cassandra-6" or "scylla". */
   readonly dialect?: DialectName
   /** CQL statements, separated by semicolons, to execute once the nodes are up. */
@@ -43,21 +57,23 @@ export interface EmbeddedCluster extends AsyncDisposable {
   readonly contactPoints: string[]
   /**
    * Options for cassandra-driver's `new Client(...)`. They turn off client-side timestamps, so that write timestamps
-   * come from the nodes and follow `advance`.
+   * come from the nodes and follow `advance`. The local data centre is datacenter1.
    */
   readonly clientOptions: {
     contactPoints: string[]
     localDataCenter: string
     protocolOptions: { port: number }
     policies: object
+    /** Present if the cluster has logins. */
+    credentials?: { username: string; password: string }
   }
   /** Executes CQL statements, separated by semicolons, at QUORUM. Stops and rejects at the first error. */
   execute(script: string): Promise<void>
   /**
-   * Cuts the network links between the groups of nodes. A single group is cut off from all other nodes. Clients can
-   * still reach every node.
+   * Cuts the network links between the groups of nodes or data centres. A single group is cut off from all other
+   * nodes. Clients can still reach every node.
    */
-  partition(...groups: readonly (NodeName | readonly NodeName[])[]): Promise<void>
+  partition(...groups: readonly (NodeName | DataCenterName | readonly (NodeName | DataCenterName)[])[]): Promise<void>
   /**
    * Injects a fault, written like the arguments of `belvedere fault`. For example:
    * - "delay 50ms"
@@ -68,14 +84,14 @@ export interface EmbeddedCluster extends AsyncDisposable {
   fault(words: string): Promise<void>
   /** Clears all faults and resumes paused nodes. Resolves when all running nodes see each other as up. */
   heal(): Promise<void>
-  /** Kills a node, like `kill -9`. Resolves when the other nodes have marked it as down. */
-  kill(node: NodeName): Promise<void>
+  /** Kills a node or a data centre, like `kill -9`. Resolves when the other nodes have marked it as down. */
+  kill(node: NodeName | DataCenterName): Promise<void>
   /** Restarts a killed node, with its data and on the same port. */
-  start(node: NodeName): Promise<void>
+  start(node: NodeName | DataCenterName): Promise<void>
   /** Suspends a node, like a long garbage collection pause. Its connections stay open, but it does not respond. */
-  pause(node: NodeName): Promise<void>
+  pause(node: NodeName | DataCenterName): Promise<void>
   /** Resumes a paused node. */
-  resume(node: NodeName): Promise<void>
+  resume(node: NodeName | DataCenterName): Promise<void>
   /**
    * Moves the clocks of all nodes forward instantly, by a number of milliseconds or by a duration such as "90s", "1h"
    * or "2d". Time never moves back, not even on `reset`. Views that fill tables write the buckets that open on the way.
@@ -85,7 +101,7 @@ export interface EmbeddedCluster extends AsyncDisposable {
   now(): Promise<Date>
   /**
    * Clears all faults, restarts killed nodes, truncates all user tables and clears the activity log. With `dropSchema`,
-   * it drops the user keyspaces instead of truncating their tables.
+   * it drops the user keyspaces instead of truncating their tables, and drops all roles but the superuser `cassandra`.
    */
   reset(options?: { readonly dropSchema?: boolean }): Promise<void>
   /**
@@ -103,6 +119,9 @@ export interface EmbeddedCluster extends AsyncDisposable {
  */
 export async function startCluster({
   nodes = 1,
+  dataCenters = 1,
+  racks = 1,
+  superuserPassword,
   schema = "",
   activity = false,
   dialect,
@@ -110,14 +129,22 @@ export async function startCluster({
 }: ClusterOptions = {}): Promise<EmbeddedCluster> {
   checkNodeVersion()
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
-    throw new RangeError("nodes: expected a whole number from 1 to 50")
-  const { call, stop } = startThread({ nodes, activity, dialect: dialectNamed(dialect).name })
+  checkCount("nodes", nodes, MAX_NODES)
+  checkCount("dataCenters", dataCenters, nodes)
+  checkCount("racks", racks, MAX_NODES)
+  if (superuserPassword !== undefined) checkPassword(superuserPassword)
+  const { call, stop } = startThread({
+    nodes,
+    layout: { dataCenters, racks },
+    superuserPassword: superuserPassword ?? null,
+    hasActivity: activity,
+    dialect: dialectNamed(dialect).name,
+  })
   try {
     const places = await call<[{ address: string; port: number }]>("begin")
     await call("execute", schema)
     const contactPoints = places.map(({ address, port }) => formatEndpoint(address, port))
-    const command = (verb: string) => (node: NodeName) => call("command", verb, node)
+    const command = (verb: string) => (node: string) => call("command", verb, node)
     return {
       contactPoints,
       clientOptions: {
@@ -125,6 +152,7 @@ export async function startCluster({
         localDataCenter: "datacenter1",
         protocolOptions: { port: places[0].port },
         policies: { timestampGeneration: null },
+        ...(superuserPassword !== undefined && { credentials: { username: "cassandra", password: superuserPassword } }),
       },
       execute: (script) => call("execute", script),
       partition: (...groups) => call("fault", `partition ${groups.map((group) => [group].flat().join(",")).join(" ")}`),
@@ -148,6 +176,16 @@ export async function startCluster({
     await stop()
     throw error
   }
+}
+
+function checkCount(option: string, count: number, max: number): void {
+  if (!Number.isInteger(count) || count < 1 || count > max)
+    throw new RangeError(`${option}: expected a whole number from 1 to ${max}`)
+}
+
+function checkPassword(password: unknown): void {
+  if (typeof password !== "string" || password === "" || Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
+    throw new RangeError(`superuserPassword: expected a string of 1 to ${MAX_PASSWORD_BYTES} bytes`)
 }
 
 /**
