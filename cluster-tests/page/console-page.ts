@@ -19,6 +19,8 @@ import { paletteScreenshot } from "./palette-png.ts"
 export interface ConsoleOptions {
   /** Defaults to 3. */
   readonly nodes?: number
+  /** Defaults to 1. */
+  readonly dataCenters?: number
   readonly nodeArguments?: readonly string[]
   /** CQL statements that run once, before the first test. */
   readonly statements?: readonly string[]
@@ -57,6 +59,7 @@ export const WITH_LOGINS =
 /** Registers the hooks of the enclosing suite. */
 export function useConsole({
   nodes = 3,
+  dataCenters = 1,
   nodeArguments,
   statements = [],
   panel = "",
@@ -70,7 +73,7 @@ export function useConsole({
 
   beforeAll(async () => {
     directory = temporaryDirectory()
-    const options = ["--empty", "--nodes", String(nodes)]
+    const options = ["--empty", "--nodes", String(nodes), "--data-centers", String(dataCenters)]
     launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, options, nodeArguments)
     browser = await launchBrowser()
     await executeAll(statements)

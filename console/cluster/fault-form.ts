@@ -1,7 +1,8 @@
 // Injects the faults that are not about one node: common ones by button, and any other in the syntax of the command.
 import type { SchemaResponse } from "../../cli/local/console/query-responses.ts"
-import { make, makeForm } from "../frame/dom.ts"
+import { keyedList, make, makeForm } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
+import { severalDataCenters } from "../frame/watch.ts"
 import { bestConnected } from "../query/schema-source.ts"
 import { exists, subjectOf } from "./fault-subject.ts"
 
@@ -30,7 +31,18 @@ const EXAMPLES = [
 
 export function makeFaultForm({ fault, onWatch, refuse, request }: PanelContext): HTMLElement {
   let node: string | undefined
-  onWatch(({ nodes }) => (node = bestConnected(nodes)))
+  const examples = make("datalist", { id: "fault-examples" })
+  const showExamples = keyedList<string>(
+    examples,
+    (text) => text,
+    (text) => ({ element: make("option", {}, text), update: () => undefined }),
+  )
+  onWatch((watch) => {
+    node = bestConnected(watch.nodes)
+    const [one, other] = severalDataCenters(watch)
+    const between = other === undefined ? [] : [`partition ${one} ${other}`, `delay 80ms ${one}-${other}`]
+    showExamples([...between, ...EXAMPLES])
+  })
 
   async function inject(text: string): Promise<void> {
     const args = (text.match(/"[^"]*"|\S+/g) ?? []).map((arg) => arg.replace(/^"(.*)"$/, "$1"))
@@ -59,7 +71,7 @@ export function makeFaultForm({ fault, onWatch, refuse, request }: PanelContext)
     {},
     make("h2", {}, "Inject a fault"),
     makeForm({ class: "inline" }, () => inject(input.value), input, make("button", {}, "Inject")),
-    make("datalist", { id: "fault-examples" }, ...EXAMPLES.map((text) => make("option", {}, text))),
+    examples,
     make("div", { class: "presets" }, ...presets),
   )
 }

@@ -1,7 +1,7 @@
 // One row for each node, with its state and the commands for it. A row always has the same buttons in the same places.
 import { type Row, keyedList, make, setAttributes, setText } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
-import { type Watch, type WatchedNode, colorOf, rangesOf } from "../frame/watch.ts"
+import { type Watch, type WatchedNode, colorOf, rangesOf, severalDataCenters } from "../frame/watch.ts"
 import { confirmRemoval, refuseRemoval } from "./confirm-removal.ts"
 import { conditionOf, summaryOf } from "./node-summary.ts"
 
@@ -79,6 +79,7 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
       await context.command(`/console/nodes/${name}/remove`, { mustStream })
   })
   remove.classList.add("remove")
+  const dataCenter = make("span", { class: "note" })
   const condition = make("span", { class: "note error condition" })
   const summary = make("span", { class: "note summary" })
   const damage = make("p", { class: "note error damage", role: "status" })
@@ -92,6 +93,7 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
       { class: "identity" },
       make("b", {}, name),
       make("code", {}, `${address}:${nativePort}`),
+      dataCenter,
       condition,
       summary,
     ),
@@ -107,6 +109,8 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
       const percent = 100 * ranges.reduce((sum, { from, to }) => sum + to - from, 0)
       bar.style.width = `${percent}%`
       setText(ownership, `${ranges.length} ranges · ${percent.toFixed(1)}%`)
+      setText(dataCenter, node.dataCenter)
+      dataCenter.hidden = severalDataCenters(watch).length === 0
       setText(condition, conditionOf(node, watch))
       setText(summary, summaryOf(node, watch))
       const [first = "", ...others] = node.figures?.incomplete ?? []

@@ -20,6 +20,7 @@ export interface WatchedNode {
   readonly name: string
   readonly address: string
   readonly nativePort: number
+  readonly dataCenter: string
   readonly admin: string
   /** The page sets "unknown" for all nodes while its polls fail. */
   readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed" | "unknown"
@@ -74,6 +75,12 @@ export function colorOf(node: string): string {
   // The nodes of a deployment are named by address and port.
   const number = (node.match(/\d+/g) ?? []).reduce((sum, digits) => 3 * sum + Number(digits), 0)
   return COLORS[(number - 1) % COLORS.length] ?? "gray"
+}
+
+/** Returns the names of the data centres, or none if all nodes are in the same one, which the page then does not name. */
+export function severalDataCenters({ nodes }: Watch): string[] {
+  const names = [...new Set(nodes.map(({ dataCenter }) => dataCenter))]
+  return names.length > 1 ? names : []
 }
 
 export function rangesOf(ring: Watch["ring"]): Range[] {
