@@ -1,4 +1,5 @@
 import { AILING_BUGS } from "./ailing-bugs.ts"
+import { CENTRE_BUGS } from "./centre-bugs.ts"
 import { CONVERSION_BUGS } from "./conversion-bugs.ts"
 import { DURABILITY_BUGS } from "./durability-bugs.ts"
 import { LOAD_BUGS } from "./load-bugs.ts"
@@ -27,6 +28,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...AILING_BUGS,
   ...OVERLOAD_BUGS,
   ...DURABILITY_BUGS,
+  ...CENTRE_BUGS,
 ]
 
 export function bugNamed(name: string | undefined): PlantedBug {

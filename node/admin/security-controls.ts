@@ -16,6 +16,7 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 import { newPassword, withSuperuser } from "../security/logins.ts"
 import { SUPERUSER } from "../settings/security-settings.ts"
 import { type Controls, requiringAdminToken } from "./control.ts"
+import { missedCentreWarnings } from "../../coordinator/cluster/centre-majorities.ts"
 import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 
 export const SECURITY_CONTROLS: Controls = {
@@ -120,7 +121,9 @@ async function commit(node: NodeParts, derive: (snapshot: Snapshot) => Change): 
   await metadata.catchUpToLatest()
   try {
     const epoch = await proposeDerived({ metadata, clock }, derive)
-    if (epoch !== null) await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
+    if (epoch === null) return
+    await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
+    for (const warning of missedCentreWarnings(metadata, epoch)) node.log.warn(warning)
   } catch (error) {
     throw error instanceof StaleSchemaError || error instanceof MetadataUnavailableError
       ? new OperationError(`Try again: ${error.message}`)

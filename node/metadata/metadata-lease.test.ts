@@ -14,6 +14,8 @@ function cutOffFromLeader(healedAtMs: number): { clock: SimulatedClock; lease: M
     epoch: () => 1,
     leader: () => 2,
     missesChanges: () => false,
+    missesChangesAtHome: () => false,
+    home: { isReachable: false, highestEpoch: async () => null },
     isOnlyMember: () => false,
     mayLapse: () => false,
     isAnyPeerUp: () => true,

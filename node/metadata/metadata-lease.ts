@@ -19,9 +19,14 @@
 // | in doubt   | no lease                                                | wait until the node has caught up   |
 // | leaderless | no lease, and no leader has responded                   | run, since data needs no leader     |
 // | outdated   | no lease, and the node knows of a change that it lacks  | wait, and fail if catching up fails |
+//
+// In a cluster with several data centres, a node without a lease also asks a majority of its own centre (home-poll.ts), and
+// either answer releases its requests. While that majority is up, requests never run unchecked, and an epoch that the node
+// has only heard of from another centre does not make it outdated.
 import { APPLY_TIMEOUT_MS } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
+import type { HomePoll } from "./home-poll.ts"
 import { LeaderPoll, type LeaderPollDeps } from "./leader-poll.ts"
 
 const LEASE_MS = 3000
@@ -42,6 +47,9 @@ export interface MetadataLeaseDeps extends LeaderPollDeps {
   readonly epoch: () => Epoch
   /** Whether this node lacks an entry that clients may notice, up to `leaderEpoch` or any other epoch that it knows of. */
   readonly missesChanges: (leaderEpoch: Epoch) => boolean
+  /** The same, up to `homeEpoch` or any other epoch that this node knows of from its own data centre. */
+  readonly missesChangesAtHome: (homeEpoch: Epoch) => boolean
+  readonly home: Pick<HomePoll, "isReachable" | "highestEpoch">
   /** Whether this node is the cluster's only member. */
   readonly isOnlyMember: () => boolean
   /** Whether a lease that no request has used for UNUSED_MS is left to expire. */
@@ -50,6 +58,9 @@ export interface MetadataLeaseDeps extends LeaderPollDeps {
   /** Resolves with true once the condition holds, or with false at the deadline. */
   readonly waitUntil: (condition: () => boolean, deadlineMs: number) => Promise<boolean>
 }
+
+/** Whether this node has what it needs of the entries up to the epoch. */
+type HasReached = (epoch: Epoch) => boolean
 
 /** A response that grants a lease. Every entry that was committed before `askedMs` is at most `epoch`. */
 interface Grant {
@@ -66,6 +77,7 @@ export class MetadataLease {
   /** The recent grants whose epochs this node has not applied yet. */
   #pendingGrants: Grant[] = []
   #leaderEpoch: Epoch = 0
+  #homeEpoch: Epoch = 0
   /** When the last response without a lease arrived. */
   #deniedMs = -Infinity
   #usedMs = -Infinity
@@ -80,7 +92,7 @@ export class MetadataLease {
 
   isInDoubt(nowMs: number): boolean {
     this.#usedMs = nowMs
-    return !this.#isLeased(nowMs) && (!this.#isLeaderless || this.#missesChanges)
+    return !this.#isLeased(nowMs) && (this.#deps.home.isReachable || !this.#mayRunUnchecked)
   }
 
   /**
@@ -92,7 +104,11 @@ export class MetadataLease {
   }
 
   get isOutdated(): boolean {
-    return !this.#isLeased(this.#deps.clock.monotonicMs()) && this.#missesChanges
+    const { clock, home, missesChangesAtHome } = this.#deps
+    return (
+      !this.#isLeased(clock.monotonicMs()) &&
+      (home.isReachable ? missesChangesAtHome(this.#homeEpoch) : this.#missesChanges)
+    )
   }
 
   /** Called for each heartbeat from a peer, before the peer is marked as up. Renews the lease if that is due. */
@@ -136,20 +152,49 @@ export class MetadataLease {
     return this.#catchUp((epoch) => this.#deps.epoch() >= epoch)
   }
 
-  /** Catches up as far as clients can notice. Resolves with whether requests that arrived before the call may run. */
-  catchUpForRequests(): MaybePromise<boolean> {
-    if (this.#deps.isOnlyMember() || (this.#isCutOff && !this.#missesChanges)) return true
-    if (this.#isStuck) return false
-    return this.#catchUp((epoch) => this.#deps.epoch() >= epoch || !this.#missesChanges).then(
-      (hasCaughtUp) => hasCaughtUp || !this.isInDoubt(this.#deps.clock.monotonicMs()),
-    )
+  /** Like `catchUpToLatest`, but the changes that were acknowledged without a warning suffice. */
+  catchUpToAcknowledged(): MaybePromise<boolean> {
+    const { home, epoch } = this.#deps
+    if (!home.isReachable) return this.catchUpToLatest()
+    const hasApplied = (wanted: Epoch): boolean => epoch() >= wanted
+    return !this.#isStuck && this.#catchUpWithEither(hasApplied, hasApplied)
   }
 
-  async #catchUp(hasReached: (leaderEpoch: Epoch) => boolean): Promise<boolean> {
-    const { clock, waitUntil } = this.#deps
+  /** Catches up as far as clients can notice. Resolves with whether requests that arrived before the call may run. */
+  catchUpForRequests(): MaybePromise<boolean> {
+    const { clock, home, epoch, isOnlyMember, missesChangesAtHome } = this.#deps
+    if (isOnlyMember() || (this.#isCutOff && !this.#missesChanges)) return true
+    if (this.#isStuck) return false
+    const hasLeadersChanges = (leaderEpoch: Epoch): boolean => epoch() >= leaderEpoch || !this.#missesChanges
+    const catchingUp = home.isReachable
+      ? this.#catchUpWithEither(hasLeadersChanges, (homeEpoch) => !missesChangesAtHome(homeEpoch))
+      : this.#catchUp(hasLeadersChanges)
+    return catchingUp.then((hasCaughtUp) => hasCaughtUp || this.#isLeased(clock.monotonicMs()) || this.#mayRunUnchecked)
+  }
+
+  /** Resolves with true as soon as this node has caught up with the leader or at home, and with false if neither works. */
+  #catchUpWithEither(withLeader: HasReached, atHome: HasReached): Promise<boolean> {
+    const byHome = this.#deps.home.highestEpoch().then((epoch) => {
+      this.#homeEpoch = Math.max(this.#homeEpoch, epoch ?? 0)
+      return this.#reach(epoch, atHome)
+    })
+    // Heartbeats keep asking a leader that does not respond. Each request would otherwise be kept until its timeout.
+    if (this.#isLeaderless) return byHome
+    const byLeader = this.#catchUp(withLeader)
+    return Promise.race([byHome.then((isDone) => isDone || byLeader), byLeader.then((isDone) => isDone || byHome)])
+  }
+
+  async #catchUp(hasReached: HasReached): Promise<boolean> {
+    const { clock } = this.#deps
     const startedMs = clock.monotonicMs()
     const epoch = await this.#poll.commitIndex()
     if (epoch === null) this.#isLeaderless = this.#deniedMs < startedMs && !this.#isLeased(clock.monotonicMs())
+    return this.#reach(epoch, hasReached)
+  }
+
+  /** Waits for the epoch of an answer. It is null if there was no answer. */
+  async #reach(epoch: Epoch | null, hasReached: HasReached): Promise<boolean> {
+    const { clock, waitUntil } = this.#deps
     const hasCaughtUp =
       epoch !== null &&
       (hasReached(epoch) || (await waitUntil(() => hasReached(epoch), clock.monotonicMs() + CATCH_UP_TIMEOUT_MS)))
@@ -170,7 +215,10 @@ export class MetadataLease {
     return nowMs <= this.#leaseEndMs || this.#deps.isOnlyMember()
   }
   get #missesChanges(): boolean {
-    return this.#deps.missesChanges(this.#leaderEpoch)
+    return this.#deps.missesChanges(Math.max(this.#leaderEpoch, this.#homeEpoch))
+  }
+  get #mayRunUnchecked(): boolean {
+    return this.#isLeaderless && !this.#missesChanges
   }
   get #isCutOff(): boolean {
     return this.#isLeaderless && !this.#deps.isAnyPeerUp()

@@ -35,11 +35,14 @@ export class MissedChanges {
     this.#deps = deps
   }
 
-  /** Whether this node knows of an entry that it has not applied, and clients may notice what it lacks. */
-  exist(leaderEpoch: Epoch): boolean {
+  /**
+   * Whether this node knows of an entry that it has not applied, and clients may notice what it lacks. It knows of the entries
+   * up to `reportedEpoch`, and of those that the members for which `counts` holds have applied.
+   */
+  exist(reportedEpoch: Epoch, counts: (node: number) => boolean = () => true): boolean {
     const { raft, state, fetched } = this.#deps
     const applied = state()
-    const knownEpoch = Math.max(leaderEpoch, this.#knownEpoch())
+    const knownEpoch = Math.max(reportedEpoch, this.#knownEpoch(counts))
     if (applied.epoch >= knownEpoch) return false
     const { commit } = raft
     const received = fetched()
@@ -55,8 +58,8 @@ export class MissedChanges {
     return this.#deps.state().nodes.flatMap(({ node, lost }) => (lost === undefined ? node : []))
   }
 
-  #knownEpoch(): Epoch {
-    return maxOf(this.#members().map(this.#deps.appliedEpoch), this.#deps.raft.commit)
+  #knownEpoch(counts: (node: number) => boolean): Epoch {
+    return maxOf(this.#members().filter(counts).map(this.#deps.appliedEpoch), this.#deps.raft.commit)
   }
 
   #isChanged(applied: MetadataState, newest: MetadataState): boolean {
