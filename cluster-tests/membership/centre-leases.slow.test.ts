@@ -151,6 +151,18 @@ test("a change warns at once of a data centre that is down, and of no single nod
     expect(warnings).toEqual([expect.stringContaining(`Data centre ${minorName} has not applied this change`)])
 })
 
+test("a statement is not taken for done because its data centre has missed a change", async () => {
+  const { cluster, change, major, minor, minorName } = await start()
+  cluster.partition(major, minor)
+  await cluster.sleep(15_000)
+  await change("CREATE TABLE k.missed (p int PRIMARY KEY)", major[0])
+  expect((await change("DROP TABLE IF EXISTS k.missed", minor[0])).warnings).toEqual([
+    expect.stringContaining("could not fetch the newest schema"),
+  ])
+  for (let attempt = 0; attempt < 2; attempt++)
+    expect((await change("DROP ROLE IF EXISTS u", major[0])).warnings).toEqual([expect.stringContaining(minorName)])
+})
+
 test("a node whose disk hangs does not serve under old grants, although its data centre answers", async () => {
   const setup = await start()
   const { cluster, send, change, major, minor } = setup

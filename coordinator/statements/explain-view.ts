@@ -33,7 +33,7 @@ export async function explainView(
   options: QueryOptions,
   reply: Reply,
 ): Promise<void> {
-  const isNewest = await deps.metadata.catchUpToAcknowledged()
+  const isNewest = (await deps.metadata.catchUpAtHome()) || (await deps.metadata.catchUpToLatest())
   const { snapshot, outcome, guard } = evaluateSchema({ ...deps, access }, prepared.plan, reply.client, {
     nowMicros: deps.clock.nowMicros(),
     isNewest,

@@ -51,6 +51,7 @@ export function compileSchemaStatement(
   const transform = dialect.hasRewordedSchemaErrors ? withRewordedErrors(compiled) : compiled
   return {
     kind: "schema",
+    ifNotExists: statement.kind.startsWith("create") && "ifNotExists" in statement && statement.ifNotExists,
     needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),
     withoutProperties: (names) => compileSchemaStatement(withoutProperties(statement, names), keyspace, functions),
     transform: (schema, descriptor, ...rest) => {

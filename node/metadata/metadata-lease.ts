@@ -21,8 +21,8 @@
 // | outdated   | no lease, and the node knows of a change that it lacks  | wait, and fail if catching up fails |
 //
 // In a cluster with several data centres, a node without a lease also asks a majority of its own centre (home-poll.ts), and
-// either answer releases its requests. While that majority is up, requests never run unchecked, and an epoch that the node
-// has only heard of from another centre does not make it outdated.
+// either answer releases its requests. While that majority is up, a leaderless node asks it before each request, and an epoch
+// that the node has only heard of from another centre does not make it outdated.
 import { APPLY_TIMEOUT_MS } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
@@ -153,11 +153,10 @@ export class MetadataLease {
   }
 
   /** Like `catchUpToLatest`, but the changes that were acknowledged without a warning suffice. */
-  catchUpToAcknowledged(): MaybePromise<boolean> {
+  catchUpAtHome(): MaybePromise<boolean> {
     const { home, epoch } = this.#deps
-    if (!home.isReachable) return this.catchUpToLatest()
     const hasApplied = (wanted: Epoch): boolean => epoch() >= wanted
-    return !this.#isStuck && this.#catchUpWithEither(hasApplied, hasApplied)
+    return home.isReachable && !this.#isStuck && this.#catchUpWithEither(hasApplied, hasApplied)
   }
 
   /** Catches up as far as clients can notice. Resolves with whether requests that arrived before the call may run. */

@@ -10,6 +10,8 @@ export interface StateFetcherDeps {
   readonly clock: Clock
   /** Returns the epoch that this node has applied. */
   readonly epoch: () => Epoch
+  /** Whether the peer is in this node's data centre, in a cluster that has several. */
+  readonly isAtHome: (peer: number) => boolean
   /** Whether this node is applying entries of its log. */
   readonly isApplying: () => boolean
   /** Asks the peer for its state, if that is newer than `epoch`. The response is passed to `onState`. */
@@ -21,7 +23,8 @@ export class StateFetcher {
   /** The last state that has arrived. This node may be unable to save it. */
   last: MetadataState | null = null
   readonly #deps: StateFetcherDeps
-  #isDue = false
+  /** The peer that is about to be asked. */
+  #due: { peer: number; peerEpoch: Epoch } | null = null
   #isInstalling = false
 
   constructor(deps: StateFetcherDeps) {
@@ -30,13 +33,17 @@ export class StateFetcher {
 
   /** Called when a peer reports an epoch above this node's. */
   onPeerAhead(peer: number, peerEpoch: Epoch): void {
-    const { clock, epoch, isApplying, ask } = this.#deps
-    if (this.#isDue) return
-    this.#isDue = true
+    const { clock, epoch, isApplying, isAtHome, ask } = this.#deps
+    if (this.#due !== null) {
+      // A node may hear another data centre without reaching it.
+      if (isAtHome(peer) && !isAtHome(this.#due.peer)) Object.assign(this.#due, { peer, peerEpoch })
+      return
+    }
+    const due = (this.#due = { peer, peerEpoch })
     clock.after(FETCH_AFTER_MS, () => {
-      this.#isDue = false
+      this.#due = null
       const known = Math.max(epoch(), this.#isInstalling ? (this.last?.epoch ?? 0) : 0)
-      if (peerEpoch > known && !isApplying()) ask(peer, known)
+      if (due.peerEpoch > known && !isApplying()) ask(due.peer, known)
     })
   }
 
