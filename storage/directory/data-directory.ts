@@ -18,6 +18,7 @@ import {
   DiskError,
   type DiskLock,
   makeDurableDirectory,
+  parentOf,
   readWhole,
   syncDirectory,
   syncFile,
@@ -74,7 +75,10 @@ export class DataDirectory {
 
   /** Locks the directory and checks its identity file, or writes one if it is missing. Throws DataDirectoryError. */
   static async open(disk: Disk, path: string, hostId: string, clusterName: string): Promise<DataDirectory> {
-    await makeDurableDirectory(disk, path)
+    // The node has made its own directory durable, so its ancestors need no second sync.
+    if (!disk.exists(parentOf(path))) await makeDurableDirectory(disk, parentOf(path))
+    disk.makeDirectory(path)
+    await syncDirectory(disk, parentOf(path))
     const directory = new DataDirectory(disk, path, takeLock(disk, path))
     try {
       if (disk.exists(directory.identityPath)) checkIdentity(directory, hostId, clusterName)
