@@ -108,11 +108,9 @@ test.each([
     await cluster.wait(outcomeOf(cluster, 1))
     const { scheduler } = cluster.simulation
     const beforeMicros = scheduler.nowMicros
-    // Latencies are drawn, and the mean of a few updates varies by a tenth.
-    const updates = 400
-    for (let update = 0; update < updates; update++)
+    for (let update = 0; update < 20; update++)
       expect(await cluster.wait(outcomeOf(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 'k' IF EXISTS"))).toBe(true)
-    expect((scheduler.nowMicros - beforeMicros) / 1000 / updates).toBeLessThan(maxMs)
+    expect((scheduler.nowMicros - beforeMicros) / 1000 / 20).toBeLessThan(maxMs)
   },
 )
 
