@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest"
-import manifest from "../../package.json" with { type: "json" }
-import { REQUIRED_NODE, checkNodeVersion } from "./node-version.mjs"
+import manifest from "../package.json" with { type: "json" }
+import { REQUIRED_NODE, checkNodeVersion } from "./launcher/node-version.mjs"
 
 function checkAs(node: string): void {
   const versions = vi.spyOn(process, "versions", "get").mockReturnValue({ ...process.versions, node })
