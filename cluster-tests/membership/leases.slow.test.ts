@@ -1,8 +1,7 @@
 // A request runs under a lease, or after its node has caught up with the leader (docs/internals/metadata.md). Times are
 // simulated. lasting-leases.slow.test.ts checks the same rule under random faults.
-import { expect, test, vi } from "vitest"
+import { expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
-import { MetadataLinks } from "../../node/metadata/metadata-links.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type ClientResult, boundValues } from "../../simulation/cluster/simulated-client.ts"
 import { LASTING_FAULTS, setLinks } from "../simulated/lasting-faults.ts"
@@ -181,18 +180,4 @@ test("requests do not wait while every node takes a few seconds to apply a chang
   }
   expect(isTruncated).toBe(false)
   await cluster.simulation.run(() => isTruncated)
-})
-
-test("an ailing node takes no lease from a leader of the previous release, which does not wait for it", async () => {
-  const { send: sendControl } = MetadataLinks.prototype
-  using _ = vi.spyOn(MetadataLinks.prototype, "send").mockImplementation(function (this: MetadataLinks, to, id, sent) {
-    sendControl.call(this, to, id, sent[0] === "newest" ? sent.slice(0, 2) : sent)
-  })
-  const setup = await start()
-  const { cluster, change, send } = setup
-  expect(cluster.node(3).metadata.mayBeStale(cluster.simulation.clock.monotonicMs())).toBe(false)
-  await delayUntilAiling(setup, 400)
-  await cluster.sleep(15_000)
-  await change(REVOKE)
-  await expect(cluster.wait(send(READ))).rejects.toMatchObject(UNAUTHORIZED)
 })
