@@ -1,6 +1,6 @@
 // A request runs under a lease, or after its node has caught up with the leader (docs/internals/metadata.md). Times are
 // simulated. lasting-leases.slow.test.ts checks the same rule under random faults.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type ClientResult, boundValues } from "../../simulation/cluster/simulated-client.ts"
