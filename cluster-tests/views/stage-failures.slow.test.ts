@@ -2,11 +2,19 @@
 import { expect, test, vi } from "vitest"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { mutationSizeAt } from "../../coordinator/requests/mutation-tables.ts"
 import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
 
 const ERROR = "the write was refused"
 const BAD_NOTE = "unwritable"
 const CREATE = "CREATE MATERIALIZED VIEW k.v AS SELECT n, a, b FROM k.notes PRIMARY KEY (n, a, b)"
+
+/** The rest of the buffer is not initialized, and can hold the bytes of an earlier test. */
+function withoutTrailingBytes(mutations: Buffer, count: number): Buffer {
+  let end = 0
+  for (let left = count; left > 0; left--) end += mutationSizeAt(mutations, end)
+  return mutations.subarray(0, end)
+}
 
 async function start(warnings: string[]): Promise<ViewSession> {
   const session = await ViewSession.start(0, { nodes: 1, warned: (_node, line) => warnings.push(line) }, 1)
@@ -17,7 +25,7 @@ async function start(warnings: string[]): Promise<ViewSession> {
   const { coordinator } = session.cluster.node(1).parts
   const write = coordinator.write.bind(coordinator)
   coordinator.write = (keyspace, bytes, count, level, type, completion, epoch) =>
-    Buffer.from(bytes).includes(BAD_NOTE.toUpperCase())
+    withoutTrailingBytes(bytes, count).includes(BAD_NOTE.toUpperCase())
       ? completion.done(new InvalidRequestError(ERROR))
       : write(keyspace, bytes, count, level, type, completion, epoch)
   return session
