@@ -1,5 +1,5 @@
-// The part of a view job (view-jobs.ts) that recomputes a time range of filled tables (views/fills/range-refresh.ts). The
-// leader of the metadata log does all the work, and saves its progress in the log, so that the next leader continues.
+// The part of a view job (view-jobs.ts) that recomputes a time range of filled tables (views/fills/range-refresh.ts). One
+// node does all the work, and saves its progress in the log, so that another node can continue.
 // The types are serialized as JSON; property names are part of the format.
 import type { ListedInterval } from "../../data/views/listed-intervals.ts"
 import type { TableId } from "../../data/schema/schema.ts"

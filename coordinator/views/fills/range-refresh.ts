@@ -1,19 +1,21 @@
 // Runs a job that recomputes the closed buckets of a filled table in a time range, and then those of the tables above it
-// (docs/internals/fills.md). Every node has this task, and only the leader of the metadata log works. It reads and writes
+// (docs/internals/fills.md). Every node has this task, and only one works (`#isWorker`). It reads and writes
 // at QUORUM, so it needs neither all replicas nor a stable ring. Any page can be repeated.
 //
 // INVARIANT: a bucket is listed before it gets a row, and no listing ends before the whole job does.
 import { OverloadedError } from "../../../cql/errors.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
-import { pushAll } from "../../../data/support/arrays.ts"
+import { minOf, pushAll } from "../../../data/support/arrays.ts"
 import { type FillingView, filledTableOf, isAttached } from "../../../data/views/fills.ts"
 import { shownFullName } from "../../../data/schema/logical-schema.ts"
 import { MIN_TOKEN } from "../../../data/ring/token.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
-import type { Change, Snapshot } from "../../cluster/cluster-metadata.ts"
+import type { Change, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { FillRecords } from "../../cluster/fill-records.ts"
+import { isInCentreOf } from "../../cluster/keyspace-centres.ts"
 import { proposeDerived } from "../../cluster/propose-derived.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
 import {
   NO_RANGE_PROGRESS,
   type RangeCounts,
@@ -35,11 +37,13 @@ const CHECKPOINT_MS = 5000
 const WAIT_MS = 30_000
 
 export interface RangeRefreshDeps extends RefreshPageDeps {
+  readonly self: number
+  readonly liveness: Liveness
   readonly isLeader: () => boolean
   readonly reportBug: ReportBug
 }
 
-/** The leader's progress, sent to other nodes. Serialized as JSON; property names are part of the format. */
+/** The working node's progress, sent to other nodes. Serialized as JSON; property names are part of the format. */
 export interface RangeReport extends JobProgress {
   readonly rows?: RangeCounts
 }
@@ -79,8 +83,8 @@ export class RangeRefresh {
   }
 
   async #poll(): Promise<void> {
-    const { metadata, isLeader } = this.#deps
-    if (!isLeader()) return void (this.#progress = this.#extents = null)
+    const { metadata } = this.#deps
+    if (!this.#isWorker()) return void (this.#progress = this.#extents = null)
     const { schema, viewJobs } = metadata.current()
     const { id, view } = this.#job
     const views = viewsOf(this.#range, schema)
@@ -188,7 +192,22 @@ export class RangeRefresh {
   #isCurrent(): boolean {
     const { schema } = this.#deps.metadata.current()
     const isSame = basisOf(viewsOf(this.#range, schema), schema) === this.#progress?.basis
-    return isSame && !this.#task.isStopped && this.#deps.isLeader()
+    return isSame && !this.#task.isStopped && this.#isWorker()
+  }
+
+  /**
+   * The leader of the metadata log does the work, unless some data centre must not see the keyspace's rows. The first owner
+   * that is well then does. Two nodes may work for a while, as after an election.
+   */
+  #isWorker(): boolean {
+    const { self, metadata, liveness, isLeader } = this.#deps
+    const snapshot = metadata.current()
+    const keyspace = snapshot.schema.tableById(this.#job.view)?.keyspace
+    if (keyspace === undefined || snapshot.nodes.keys().every((node) => isInCentreOf(snapshot, keyspace, node)))
+      return isLeader()
+    const isWell = (node: number): boolean =>
+      node === self ? liveness.isAvoided !== true : liveness.isAlive(node) && !liveness.isAiling(node)
+    return minOf(ownersOf(snapshot, keyspace).filter(isWell)) === self
   }
 
   #mayWork(view: FillingView): boolean {

@@ -159,7 +159,7 @@ function rangeStatus(
   const [report] = state === "done" ? [] : [...reports.values()].flatMap((each) => each?.shares[id] ?? [])
   return {
     ...statusOf(snapshot, view, job, [
-      report ?? { ...saved, waitsFor: "no leader of the metadata log has taken it up" },
+      report ?? { ...saved, waitsFor: "no node has taken it up" },
     ]),
     ...(report?.rows ?? progress.counts),
     dry_run: job.isDryRun,
