@@ -116,7 +116,7 @@ export function wireViewWork(
 function sharedDeps({ ports, identity, bugs, log }: Base, { self, metadata, ...cluster }: ClusterParts) {
   const { clock } = ports
   return {
-    time: new ClusterTime({ clock, metadata, skewMs: (node) => cluster.clockSkew.preciseSkewMs(node) }),
+    time: new ClusterTime({ self, clock, metadata, skewMs: (node) => cluster.clockSkew.preciseSkewMs(node) }),
     self,
     incarnation: identity.incarnation,
     metadata,

@@ -2,6 +2,7 @@
 // bucket is open. Changes before that wait for the opening, so that the group is computed once.
 import { failureError } from "../../../cql/functions/failure-functions.ts"
 import type { FillingView } from "../../../data/views/fills.ts"
+import type { ListedInterval } from "../../../data/views/listed-intervals.ts"
 import type { Schema, TableId, TableSchema } from "../../../data/schema/schema.ts"
 import type { PartitionWrite } from "../../../data/store/table-changes.ts"
 import { rootsOf } from "../../../data/views/stages.ts"
@@ -14,6 +15,7 @@ import { type Difference, isAsWanted } from "../stages/row-differences.ts"
 import type { StageDeps } from "../stages/stage-deps.ts"
 import { type Failure, nextFailure } from "../stages/stage-failures.ts"
 import { ExpiryWatch } from "./expiry-watch.ts"
+import { IsolatedWork } from "./isolated-work.ts"
 import { OpenBuckets } from "./open-buckets.ts"
 import { WaitingGroups } from "./waiting-groups.ts"
 
@@ -29,6 +31,7 @@ export const FILLS: Fills = { create: (deps, view, table, stage) => new Fill(dep
 class Fill implements FillHooks {
   readonly open: OpenBuckets
   readonly watch: ExpiryWatch
+  readonly isolatedWork: IsolatedWork
   /** Set while a load pauses the stage, because a load that was interrupted does not end by itself. */
   failure: Failure | null = null
   readonly #deps: StageDeps
@@ -45,6 +48,7 @@ class Fill implements FillHooks {
   constructor(deps: StageDeps, view: FillingView, table: TableSchema, stage: FillStage) {
     this.open = new OpenBuckets(deps, view, table)
     this.watch = new ExpiryWatch(deps, view, table.id, stage)
+    this.isolatedWork = new IsolatedWork(deps, table.keyspace, stage)
     this.#deps = deps
     this.#view = view
     this.#table = table.id
@@ -70,11 +74,22 @@ class Fill implements FillHooks {
     return earliestMs === Infinity ? Infinity : this.open.opensAtMs(earliestMs)
   }
 
-  get saved(): SavedFill {
-    return { waiting: [this.#unopened.saved, this.#late.saved], missed: this.open.missed, watch: this.watch.saved }
+  /** The buckets that must be listed if the floor passes them now. */
+  get missed(): readonly ListedInterval[] {
+    return [...this.open.missed, ...this.isolatedWork.missedFrom(this.open.record.floorMs)]
   }
 
-  restore({ waiting, missed, watch }: SavedFill): void {
+  get saved(): SavedFill {
+    return {
+      waiting: [this.#unopened.saved, this.#late.saved],
+      missed: this.open.missed,
+      watch: this.watch.saved,
+      ...(this.isolatedWork.exists && { hasIsolatedWork: true }),
+    }
+  }
+
+  restore({ waiting, missed, watch, hasIsolatedWork = false }: SavedFill): void {
+    this.isolatedWork.exists ||= hasIsolatedWork
     this.watch.tick(watch)
     for (const groups of waiting) this.#unopened.restore(groups)
     for (const { fromMs, toMs } of missed) this.open.miss(fromMs, toMs)
@@ -129,6 +144,7 @@ class Fill implements FillHooks {
     const periodMs = Math.min(1 + COLLECT_MS_PER_ROW * this.#rowsSinceLate, maxMs)
     // At multiples of the longest period, all replicas take the same changes.
     const isLateDue = isAwaited || Math.floor(nowMs / periodMs) !== Math.floor(this.#lateTakenMs / periodMs)
+    this.isolatedWork.tick()
     this.#forgetDecidedClaims()
     this.#mark(this.#unopened, (startMs) => this.open.opensAtMs(startMs) <= nowMs)
     if (!isLateDue) return

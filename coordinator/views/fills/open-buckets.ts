@@ -81,7 +81,7 @@ export class OpenBuckets {
    * until this node's own clock no longer decides the time.
    */
   comparedPart(extent: Extent, nowMs: number, isOnQuorum: boolean): Extent | null {
-    if (this.#deps.time.agreedMs() === null) throw new OverloadedError("The clocks of too few nodes are known")
+    if (!this.#deps.time.isKnown) throw new OverloadedError("The clocks of too few nodes are known")
     const { record } = this
     const [fromMs, closedMs] = [undecidedFromMs(record), closedBeforeMs(this.#buckets, record, nowMs)]
     const toMs = isOnQuorum && fromMs < closedMs ? Math.min(closedMs, this.#checkableFromMs(closedMs, nowMs)) : closedMs

@@ -158,9 +158,7 @@ function rangeStatus(
   const saved = { fraction: state === "done" ? 1 : fractionOf(progress, tables.length), remainingSeconds: null }
   const [report] = state === "done" ? [] : [...reports.values()].flatMap((each) => each?.shares[id] ?? [])
   return {
-    ...statusOf(snapshot, view, job, [
-      report ?? { ...saved, waitsFor: "no node has taken it up" },
-    ]),
+    ...statusOf(snapshot, view, job, [report ?? { ...saved, waitsFor: "no node has taken it up" }]),
     ...(report?.rows ?? progress.counts),
     dry_run: job.isDryRun,
     started_at: job.startedAtMs,

@@ -109,7 +109,8 @@ export class AgreedUpdate {
       const differences = [...agreed].flatMap(differencesOf).filter(isClaimed)
       const write = pages.writer(differences, { timestamp: claim.timestamp, epoch: this.#epoch }, replicas)
       isOutcomeKnown = false
-      const isEverywhere = differences.length === 0 || (await write())
+      // Each replica of a filled table must note its own work on a local quorum (fills/isolated-work.ts).
+      const isEverywhere = (differences.length === 0 || (await write())) && !(pages.fill && replicas.quorum.isLocal)
       isOutcomeKnown = true
       for (const [index, member] of members.entries()) {
         const { comparison } = member.evaluation

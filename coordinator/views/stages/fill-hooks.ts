@@ -28,13 +28,15 @@ export interface FillStage {
   /** The number of clustering columns in a group. */
   readonly depth: number
   readonly ranges: readonly TokenRange[]
-  markEverything(): void
+  markEverything(number?: number): void
   progressed(): void
 }
 
 export interface FillHooks {
   readonly open: OpenRows
   readonly watch: SourceWatch
+  readonly isolatedWork: { exists: boolean }
+  readonly missed: readonly ListedInterval[]
   readonly failure: Failure | null
   readonly isReady: boolean
   readonly isTruncating: boolean
@@ -54,7 +56,6 @@ export interface FillHooks {
 /** The rows that the stage may write (../fills/open-buckets.ts). */
 interface OpenRows {
   readonly keys: TableKeys
-  readonly missed: readonly ListedInterval[]
   comparedPart(extent: Extent, nowMs: number, isOnQuorum: boolean): Extent | null
   owns(row: GroupPosition, writtenMicros: number, nowMs: number): boolean
   checkOpen(differences: readonly Difference[], nowMs: number): void
@@ -75,6 +76,7 @@ export interface SavedFill {
   readonly waiting: readonly SavedGroups[]
   readonly missed: readonly ListedInterval[]
   readonly watch?: SavedWatch | undefined
+  readonly hasIsolatedWork?: boolean
 }
 
 export interface SavedWatch {

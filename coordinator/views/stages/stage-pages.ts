@@ -145,11 +145,9 @@ export class StagePages {
       if (quorum !== null) return { ...preferred, quorum, omitsAiling: true }
     }
     const found = await replicas.among(placement.read)
-    return {
-      ...found,
-      omitsAiling: false,
-      quorum: quorumAmong(this.#cluster, this.result.keyspace, placement, found.nodes),
-    }
+    const quorum = quorumAmong(this.#cluster, this.result.keyspace, placement, found.nodes)
+    if (this.fill !== null && quorum.isLocal) this.fill.isolatedWork.exists = true
+    return { ...found, omitsAiling: false, quorum }
   }
 
   async yieldWhile(isClaimed: () => boolean): Promise<void> {

@@ -220,7 +220,7 @@ export class Stages {
     const isOver = hasEnded(running.stage, ticket, request) || marks.hurry(ticket.number, isOwnOnly)
     if (isOver && !this.#isClaimed(result, ticket))
       return isRecorded(running.stage, ticket)
-        ? { ticket, obstacle: null, ...(fill && { missed: fill.open.missed }) }
+        ? { ticket, obstacle: null, ...(fill && { missed: fill.missed }) }
         : { ticket, obstacle: "is recording when the rows of the sources expire" }
     const hasOwnWork = marks.hasOwn(ticket.number) && running.stage.isComplete
     const pending = marks.buckets === 0n ? "has pending updates" : "has pending updates while it scans a stage"
