@@ -15,7 +15,7 @@ export const COMMAND_SCOPES = {
   together: "drain disablebinary toppartitions",
   /** Any node gives the same result, so it runs once. */
   cluster: `ring describering describecluster getendpoints gossipinfo version viewbuildstatus listloads endload
-    abortmovement abortbootstrap abortdecommission abortmove abortreplication refreshsizeestimates
+    abortmovement abortbootstrap abortdecommission abortmove abortreplication refreshsizeestimates voters setvoterdatacenter
     disablelogins resetsuperuser updatecidrgroup dropcidrgroup listcidrgroups getcidrgroupsofip operations canceloperation`,
   /** It runs once, and has an option --machine of its own. */
   own: "status decommission removenode",

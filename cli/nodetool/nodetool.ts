@@ -11,6 +11,7 @@ import { addNodeCommands } from "./node-commands.ts"
 import { addOperationCommands } from "./operation-commands.ts"
 import { addOwnershipCommands } from "./ownership-commands.ts"
 import { addRecoveryCommand } from "./recovery-command.ts"
+import { addVoterCommands } from "./voter-commands.ts"
 import { addRefillCommand } from "./refill-command.ts"
 import { addRepairCommand } from "./repair-command.ts"
 import { FORMAT_HELP, type Format, type Session, type SessionRequester, printResult } from "./report.ts"
@@ -116,6 +117,7 @@ export function nodetoolCommand(session?: Session): Command {
   addOperationCommands(tool, ask)
   addOwnershipCommands(tool, ask)
   addControlCommands(tool, ask)
+  addVoterCommands(tool, ask)
   addRecoveryCommand(tool, ask)
   addRefillCommand(tool, ask)
   // Add --format to the commands that do not come from `addReport`. They may send several requests, so they print the

@@ -34,6 +34,7 @@ const REPORTS = [
   "gettimeout read",
   "compactionstats",
   "listsnapshots",
+  "voters",
 ]
 let cluster: TestCluster
 let client: Client

@@ -83,6 +83,8 @@ export interface MetadataState extends Ownership, Replications {
   /** The Raft term of the log entry at `epoch`. `voters` are the nodes that vote on the following entries. */
   readonly term: number
   readonly voters: readonly number[]
+  /** Absent unless the operator has chosen a data centre for most voters. */
+  readonly voterCentre?: string
   /** The outcomes of each node's latest proposals, by node id, so that a resent proposal is applied only once. */
   readonly proposers: Readonly<Record<string, Proposer>>
   /** Absent if authentication has never been enabled. */
@@ -189,6 +191,8 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     case "upgrade":
       if (change.release > RELEASE) throw newerChangeError(change)
       return { ...state, epoch, release: Math.max(state.release ?? 0, change.release) }
+    case "voterCentre":
+      return applyVoterCentre(state, change.dataCenter, epoch)
     case "marks":
     case "fence":
     case "assassinate":
@@ -227,6 +231,14 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     default:
       throw newerChangeError(change satisfies never)
   }
+}
+
+function applyVoterCentre(
+  { voterCentre: _, ...state }: MetadataState,
+  name: string | null,
+  epoch: Epoch,
+): MetadataState {
+  return { ...state, epoch, ...(name !== null && { voterCentre: name }) }
 }
 
 function applyViewBuild(state: MetadataState, { view, node, status }: ViewBuild, epoch: Epoch): MetadataState {
@@ -475,6 +487,9 @@ class StateSnapshot implements Snapshot {
   }
   get fills(): FillRecords {
     return this.state.fills ?? NO_FILLS
+  }
+  get voterCentre(): string | undefined {
+    return this.state.voterCentre
   }
   get move(): Move | null {
     return this.state.move

@@ -23,10 +23,10 @@ import {
   moveToken,
   rebuild,
   removeNode,
-  votersOf,
 } from "./member-operations.ts"
 import { failuresOf } from "./move-waits.ts"
 import { UsageError } from "./operation-error.ts"
+import { setVoterCentre, voterReport } from "./voter-operations.ts"
 
 interface RingParts extends Pick<ReportParts, "system"> {
   readonly members: MemberParts
@@ -51,7 +51,11 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
         ...(members.deadDataWarnings?.() ?? []),
       ],
     }),
-  voters: ({ members }) => ({ voters: votersOf(members) }),
+  voters: ({ members }) => voterReport(members),
+  setvoterdatacenter: async ({ members }, parameters) => {
+    await setVoterCentre(members, parameters)
+    return {}
+  },
   ring: ({ members, system }, parameters) => ({
     members: membersOf(members, parameters.get("keyspace")),
     tokens: ringTokens(system),

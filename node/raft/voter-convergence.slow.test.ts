@@ -127,3 +127,19 @@ test("a healthy cluster ends with the most tolerant voters, and no other leader 
     for (const self of voters) expect(chooseVoters({ ...electorate, voters, self }), `seed ${seed}`).toBeNull()
   }
 })
+
+test("with a chosen data centre, the steps are safe and end, with a majority there if it has two nodes", () => {
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const centre = `dc${seed % 2}`
+    const faulty = { ...draw(new SimulatedRandom(seed), true), centre }
+    if (hasMajority(faulty, faulty.voters)) settle(faulty, seed)
+    const healthy = { ...draw(new SimulatedRandom(seed), false), centre }
+    const voters = settle(healthy, seed)
+    const isThere = ({ dataCenter }: NodeDescriptor): boolean => dataCenter === centre
+    const there = voters.filter((node) => isThere(memberOf(healthy, node)))
+    if (healthy.members.filter(isThere).length < 2)
+      expect(voters, `seed ${seed}`).toEqual(settle({ ...healthy, centre: undefined }, seed))
+    else expect(2 * there.length, `seed ${seed}`).toBeGreaterThan(voters.length)
+    for (const self of voters) expect(chooseVoters({ ...healthy, voters, self }), `seed ${seed}`).toBeNull()
+  }
+})

@@ -20,6 +20,7 @@ export const EXEMPT_VERBS: Record<string, string> = {
   "abortbootstrap abortdecommission abortmove abortremovenode abortreplication abortrebuild":
     "They are forms of abortmovement, or only stop a stream.",
   "operations canceloperation": "They need running work, which operations/operation-list.slow.test.ts provides.",
+  setvoterdatacenter: "It needs several data centres, which centres/voters.slow.test.ts provides.",
   join: "It needs a node that was started outside the ring.",
   "setactivitylog enableauditlog disableauditlog getlogginglevels setlogginglevel":
     "They concern only the logs of a real process.",
