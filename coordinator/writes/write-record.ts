@@ -28,6 +28,8 @@ export class WriteRecord implements InFlight {
   /** A copy of the mutation in `bytes[0, size)`, kept for hints and retries. */
   bytes: Buffer = Buffer.allocUnsafeSlow(1024)
   size = 0
+  /** The message of the current attempt, if it was forwarded (write-forwarding.ts). */
+  message: Buffer | null = null
   consistency: Consistency = CONSISTENCY.one
   writeType: WriteType = "SIMPLE"
   /** Null once the client has its response. */
@@ -118,6 +120,7 @@ export class WriteRecord implements InFlight {
     if (this.failures.length > 0) this.failures = []
     this.missingByDataCenter = null
     this.quorums = null
+    this.message = null
   }
 
   isSatisfied(): boolean {
