@@ -13,7 +13,7 @@ import type { LocalImport } from "./local/start-options.ts"
 import { integer } from "./options/integer-option.ts"
 import { automaticNodeCount, hasMemberAbove, isNewReplacement, replacementNodeCount } from "./options/node-count.ts"
 import { availableMemory } from "../node/settings/memory.ts"
-import { DEFAULTS, type MachineSlot, type NodeConfig } from "../node/settings/config.ts"
+import { DEFAULTS, type InternodeCompression, type MachineSlot, type NodeConfig } from "../node/settings/config.ts"
 import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
@@ -325,6 +325,7 @@ interface NodeOptions extends DataSettingOptions, ConfigFileOptions, ConsoleOpti
   readonly casContentionTimeout: number
   readonly truncateTimeout: number
   readonly slowQueryTimeout: number
+  readonly internodeCompression: InternodeCompression
   readonly activityLog: number
   readonly testing: boolean
   readonly faults?: string
@@ -385,6 +386,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     broadcastNativeAddress: options.broadcastNativeAddress,
     broadcastNativePort: options.broadcastNativePort,
     listenPort: options.listenPort,
+    internodeCompression: options.internodeCompression,
     adminAddress: options.adminAddress,
     adminPort: options.adminPort,
     hostNames: options.hostNames,

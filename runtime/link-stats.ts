@@ -9,7 +9,7 @@ export interface LinkStats {
 
 /**
  * Counters of messages and bytes since the link was created, across reconnections. `sentCount` and `sentBytes` count
- * what was written to the socket.
+ * what was written to the socket. All sizes of messages are those before compression.
  */
 export interface OutgoingStats {
   readonly isUp: boolean

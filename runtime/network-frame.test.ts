@@ -5,7 +5,17 @@ import { describe, expect, it } from "vitest"
 import type { Lane } from "./network.ts"
 import { LANE } from "./network.ts"
 import { crc32 } from "./pure.ts"
-import { Frame, FRAME_OVERHEAD, FRAME_SIZE, FrameError, frameOf, readFrame } from "./real/network-frame.ts"
+import {
+  Frame,
+  FRAME_OVERHEAD,
+  FRAME_SIZE,
+  FrameError,
+  MAX_FRAME_SIZE,
+  compressFrame,
+  decompressFrame,
+  frameOf,
+  readFrame,
+} from "./real/network-frame.ts"
 import { encodeHandshake, readHandshake } from "./real/network-handshake.ts"
 
 /** Reads the bytes of an annotated hexdump, ignoring everything after a "#" on each line. */
@@ -163,5 +173,42 @@ describe("handshake", () => {
     ]) {
       expect(typeof readHandshake(bytes, HANDSHAKE)).toBe("string")
     }
+  })
+})
+
+describe("a compressed frame", () => {
+  const TEXT = "x".repeat(200)
+
+  it("has the golden bytes", () => {
+    const whole = golden("network-frame-compressed")
+    expect(compressFrame(frameOf(LANE.data, Buffer.from(TEXT))).toString("hex")).toBe(whole.toString("hex"))
+    expect(read(decompressFrame(whole))).toEqual({ lane: LANE.data, messages: [TEXT] })
+  })
+
+  it("is rejected if truncated, and delivers nothing else if any bit is flipped", () => {
+    const whole = golden("network-frame-compressed")
+    for (let length = 0; length < whole.length; length++)
+      expect(() => read(decompressFrame(whole.subarray(0, length)))).toThrow(FrameError)
+    for (let bit = 0; bit < 8 * whole.length; bit++) {
+      const damaged = Buffer.from(whole)
+      damaged[bit >> 3]! ^= 1 << (bit & 7)
+      let outcome: unknown
+      try {
+        outcome = read(decompressFrame(damaged))
+      } catch (error) {
+        outcome = error
+      }
+      // A block does not use all of its bits.
+      if (!(outcome instanceof FrameError)) expect(outcome).toEqual({ lane: LANE.data, messages: [TEXT] })
+    }
+  })
+
+  it("expands to the largest frame at most, and to no more than its block can hold", () => {
+    const ofSize = (size: number): Buffer => compressFrame(frameOf(LANE.bulk, Buffer.alloc(size - FRAME_OVERHEAD)))
+    expect(decompressFrame(ofSize(MAX_FRAME_SIZE)).length).toBe(MAX_FRAME_SIZE)
+    expect(() => decompressFrame(ofSize(MAX_FRAME_SIZE + 1))).toThrow("that declares")
+    const boasting = golden("network-frame-compressed")
+    boasting.writeUInt32LE(FRAME_SIZE, 1)
+    expect(() => decompressFrame(boasting)).toThrow("that declares")
   })
 })

@@ -99,15 +99,15 @@ export function decrypt(secret: string, salt: Uint8Array, sealed: Uint8Array): B
   }
 }
 
-interface LargeLz4 {
+interface NativeLz4 {
   compressSync(data: Buffer): Buffer
   uncompressSync(data: Buffer): Buffer
 }
-let largeLz4Module: LargeLz4 | null = null
-/** Loads the native LZ4 library, which handles blocks larger than LZ4_MAX_BYTES. */
-function largeLz4(): LargeLz4 {
-  largeLz4Module ??= createRequire(import.meta.url)("lz4-napi") as LargeLz4
-  return largeLz4Module
+let nativeLz4Module: NativeLz4 | null = null
+/** Loads the native LZ4 library, which handles internode frames, and blocks larger than LZ4_MAX_BYTES. */
+export function nativeLz4(): NativeLz4 {
+  nativeLz4Module ??= createRequire(import.meta.url)("lz4-napi") as NativeLz4
+  return nativeLz4Module
 }
 let lz4Instance: Lz4 | null = null
 // Created on first use, because most nodes serve their first request long before they compress anything.
@@ -142,7 +142,7 @@ export function snappyDecompress(bytes: Uint8Array, maxSize: number): Buffer {
 export function lz4Compress(bytes: Uint8Array): Buffer {
   if (bytes.length <= LZ4_MAX_BYTES) return Buffer.from(lz4().compress(bytes))
   // lz4-napi puts the uncompressed length (4 bytes, little-endian) in front of the block.
-  return largeLz4()
+  return nativeLz4()
     .compressSync(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
     .subarray(4)
 }
@@ -193,7 +193,7 @@ function largeLz4DecompressInto(
   framed.set(source.subarray(from, from + length), 4)
   let plain: Buffer
   try {
-    plain = largeLz4().uncompressSync(framed)
+    plain = nativeLz4().uncompressSync(framed)
   } catch {
     throw new RangeError("the LZ4 block is damaged")
   }

@@ -11,7 +11,7 @@ import { addConfigFileOptions } from "./config-file.ts"
 import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { nodeCount, parseSlot } from "./node-count.ts"
-import { DEFAULTS } from "../../node/settings/config.ts"
+import { DEFAULTS, INTERNODE_COMPRESSIONS } from "../../node/settings/config.ts"
 import { addDataSettingOptions } from "./data-settings.ts"
 import { addDataVolumeOption } from "./data-volume.ts"
 
@@ -115,6 +115,14 @@ function addMembershipOptions(command: Command): void {
     )
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
     .option("--rack <name>", `rack (default: ${DEFAULTS.rack}, or one per machine in a cluster created with --nodes)`)
+    .addOption(
+      new Option(
+        "--internode-compression <links>",
+        "the links to compress with LZ4; dc means those between data centres",
+      )
+        .choices(INTERNODE_COMPRESSIONS)
+        .default(DEFAULTS.internodeCompression),
+    )
     .option("--tokens <count>", "number of tokens to take when joining", integer(1, 256), DEFAULTS.tokensPerNode)
     .option(
       "--default-keyspace-rf <count>",

@@ -218,6 +218,7 @@ test.each([
   ["maximum_timestamp_warn_threshold: 2000us", "--guardrail maximum_timestamp_warn_threshold=2ms"],
   ["native_transport_rate_limiting_enabled: yes", "--native-transport-max-requests-per-second 1000000"],
   ["stream_throughput_outbound: 24MiB/s", "--stream-throughput-outbound 24"],
+  ["internode_compression: none", "--internode-compression none"],
   ["compaction_throughput: 0KiB/s", "--compaction-throughput 0"],
   ["cdc_total_space: 0MiB\ncommitlog_sync_period: 0ms\ncommitlog_total_space_in_mb: -1", ""],
   ["commitlog_sync_group_window_in_ms: 1.5", "--commitlog-sync-group-window 2"],

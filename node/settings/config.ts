@@ -12,6 +12,9 @@ import { ownVersion } from "../support/own-version.ts"
 import { OPEN, type SecuritySettings, securitySettingRows } from "./security-settings.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings, storageSettingRows } from "./storage-settings.ts"
 
+export const INTERNODE_COMPRESSIONS = ["all", "dc", "none"] as const
+export type InternodeCompression = (typeof INTERNODE_COMPRESSIONS)[number]
+
 export interface NodeConfig {
   readonly clusterName: string
   /** The directory that holds all of the node's files. */
@@ -34,6 +37,8 @@ export interface NodeConfig {
   readonly broadcastNativeAddress?: string | undefined
   readonly broadcastNativePort?: number | undefined
   readonly listenPort: number
+  /** The peers to which this node compresses its messages. "dc", the default, means those in other data centres. */
+  readonly internodeCompression?: InternodeCompression
   /** The address that the admin HTTP server binds to. The command line's default is loopback. */
   readonly adminAddress: string
   readonly adminPort: number
@@ -178,6 +183,7 @@ export const DEFAULTS = {
   clusterName: "Test Cluster",
   nativePort: 9042,
   listenPort: 7000,
+  internodeCompression: "dc",
   adminPort: 7199,
   dataCenter: "datacenter1",
   rack: "rack1",
@@ -196,6 +202,7 @@ export function settingRows(config: NodeConfig): [string, string][] {
     ["dialect", dialectNamed(config.dialect).name],
     ["listen_address", config.address],
     ["storage_port", String(config.listenPort)],
+    ["internode_compression", config.internodeCompression ?? DEFAULTS.internodeCompression],
     ["rpc_address", config.nativeAddress ?? config.address],
     ["native_transport_port", String(config.nativePort)],
     ["num_tokens", String(config.tokensPerNode)],

@@ -5,6 +5,7 @@ import { GUARDRAIL_SETTINGS, parseGuardrail } from "../../coordinator/guardrails
 import { MAX_ATTEMPT_MS } from "../../coordinator/paxos/lifetimes.ts"
 import { DIALECT_NAMES } from "../../data/schema/dialect.ts"
 import { ownValue } from "../../data/support/own-value.ts"
+import { INTERNODE_COMPRESSIONS } from "./config.ts"
 import {
   type Convert,
   choice,
@@ -42,6 +43,7 @@ const CLUSTER: Readonly<Record<string, Convert>> = {
   rpc_interface_prefer_ipv6: described("use an IPv6 address of rpc_interface, if it has one", flag({})),
   broadcast_rpc_address: address("--broadcast-native-address"),
   storage_port: port("--listen-port"),
+  internode_compression: choice("--internode-compression", INTERNODE_COMPRESSIONS),
   native_transport_port: port("--native-port"),
   seed_provider: (value, { setting }) => {
     const { seeds } = parametersOf(value, setting)

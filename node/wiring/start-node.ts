@@ -14,6 +14,7 @@ import { announceChanges, announceStatus } from "./client-events.ts"
 import { askToJoin } from "../members/join.ts"
 import { serveJoinRequests } from "../members/join-server.ts"
 import { JoinRefusedError, describeSelf, hasAddresses } from "../members/membership.ts"
+import { DEFAULTS } from "../settings/config.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
@@ -234,16 +235,19 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   parts.heartbeats.sendHeartbeats()
 }
 
-function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
+function setPeers({ network, config }: NodeParts, snapshot: Snapshot): void {
   // Stop dialling lost (permanently gone) nodes. A replacement may have the same address, and would mistake the two
   // links for one.
   const members = [...snapshot.nodes.values()].filter(({ node }) => !isLost(snapshot, node))
+  const { internodeCompression: links = DEFAULTS.internodeCompression } = config
+  const home = snapshot.nodes.get(network.self)?.dataCenter
   network.setPeers(
-    members.map(({ node, hostId, listenAddress, listenPort }) => ({
+    members.map(({ node, hostId, listenAddress, listenPort, dataCenter }) => ({
       node,
       hostId,
       address: listenAddress,
       port: listenPort,
+      isCompressed: links === "all" || (links === "dc" && dataCenter !== home),
     })),
   )
 }

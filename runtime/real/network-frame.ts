@@ -15,16 +15,27 @@
 // length of the frame. No message is delivered unless the whole frame is valid, and an invalid frame closes the
 // connection.
 //
-// This is version 1, the only one. The handshake (network-handshake.ts) compares versions before the first frame.
+// A frame of version 2 is a compressed frame of version 1. The sender chooses for each frame, and compresses only if the
+// peer's handshake (network-handshake.ts) shows that the peer reads version 2.
+//
+//   0       u8   version    2
+//   1       u32  size       of the frame of version 1, little-endian; at most MAX_FRAME_SIZE
+//   5       ...  that frame with its CRC, as one LZ4 block
 //
 // Example: two messages "a" and "bc" on the data lane:
 //   01 01 0002 | 00000001 61 | 00000002 6263 | crc
 //
-// Drawback: both TCP and the CRC check the bytes.
+// Drawbacks: both TCP and the CRC check the bytes. Each frame is compressed by itself, so a lone small message gains little.
 import { type Lane, MAX_MESSAGE_SIZE } from "../network.ts"
-import { crc32 } from "../pure.ts"
+import { crc32, nativeLz4 } from "../pure.ts"
 
 export const FRAME_VERSION = 1
+const COMPRESSED_VERSION = 2
+const COMPRESSED_HEADER_SIZE = 5
+/** Smaller frames, such as a heartbeat or an acknowledgement, are not worth compressing. */
+const MIN_COMPRESSED_SIZE = 128
+/** No LZ4 block expands by more than this factor. */
+const MAX_LZ4_RATIO = 255
 export const FRAME_SIZE = 64 * 1024
 export { MAX_MESSAGE_SIZE }
 const HEADER_SIZE = 4
@@ -104,6 +115,28 @@ export function frameOf(lane: Lane, message: Uint8Array): Buffer {
   const frame = new Frame(message.length + FRAME_OVERHEAD)
   frame.add(message)
   return frame.seal(lane)
+}
+
+/** Returns the compressed frame if that is smaller, and otherwise the frame itself. */
+export function compressFrame(frame: Buffer): Buffer {
+  if (frame.length < MIN_COMPRESSED_SIZE) return frame
+  // The library puts the size in front of the block.
+  const block = nativeLz4().compressSync(frame)
+  return 1 + block.length < frame.length ? Buffer.concat([Uint8Array.of(COMPRESSED_VERSION), block]) : frame
+}
+
+/** Returns the frame of version 1 that the bytes hold, for `readFrame` to validate. Throws FrameError. */
+export function decompressFrame(bytes: Buffer): Buffer {
+  if (bytes[0] !== COMPRESSED_VERSION || bytes.length < COMPRESSED_HEADER_SIZE) return bytes
+  const size = bytes.readUInt32LE(1)
+  if (size > Math.min(MAX_FRAME_SIZE, MAX_LZ4_RATIO * bytes.length))
+    throw new FrameError(`a compressed frame of ${bytes.length} bytes that declares ${size}`)
+  const lz4 = nativeLz4()
+  try {
+    return lz4.uncompressSync(bytes.subarray(1))
+  } catch {
+    throw new FrameError(`a damaged compressed frame of ${bytes.length} bytes`)
+  }
 }
 
 /**

@@ -24,6 +24,8 @@ import type { NodeId } from "../network.ts"
 export const TRANSPORT_VERSION = 6
 /** The version of the previous release. */
 const OLDEST_VERSION = TRANSPORT_VERSION - 1
+/** The first version that reads compressed frames. */
+const COMPRESSING_SINCE = 6
 /** A real handshake is short, so a longer message cannot come from a Belvedere node. */
 export const MAX_HANDSHAKE_SIZE = 4096
 /** The WebSocket close code for a rejected handshake. The close reason explains why. */
@@ -91,6 +93,10 @@ export function readHandshake(bytes: Buffer, own: Handshake, isIncoming = true):
   if (dialect !== claim.name && !isDialledByMember) return dialectRefusal(dialect, claim)
   if (!isEndpoint(address, port)) return `invalid address ${JSON.stringify(`${address.slice(0, 60)}:${port}`)}`
   return { clusterName, self, hostId, incarnation, clusterId, address, port, version }
+}
+
+export function readsCompressedFrames({ version }: PeerHandshake): boolean {
+  return version >= COMPRESSING_SINCE
 }
 
 /** Truncates the reason for a rejection so that it fits into a close frame. */
