@@ -14,16 +14,14 @@ test.for([0, 1, 2])("every file runs within three successive samples, from step 
   expect(ROTATING.filter((file) => three.every((omitted) => omitted.includes(file)))).toEqual([])
 })
 
-test.for([
-  [".slow.test.ts", 1 / 3],
-  [".processes.test.ts", 2 / 3],
-  ["/page/", 2 / 3],
-  ["/containers/", 2 / 3],
-] as const)("each sample leaves out an equal fraction of the rotating files with %s", ([part, fraction]) => {
-  const count = (files: readonly string[]): number => files.filter((file) => file.includes(part)).length
-  expect(count(ROTATING)).toBeGreaterThan(0)
-  for (const omitted of SAMPLES) expect(Math.abs(count(omitted) - fraction * count(ROTATING))).toBeLessThan(1)
-})
+test.for([".slow.test.ts", ".processes.test.ts", "/page/", "/containers/"])(
+  "each sample leaves out two thirds of the rotating files with %s",
+  (part) => {
+    const count = (files: readonly string[]): number => files.filter((file) => file.includes(part)).length
+    expect(count(ROTATING)).toBeGreaterThan(0)
+    for (const omitted of SAMPLES) expect(Math.abs(count(omitted) - (2 / 3) * count(ROTATING))).toBeLessThan(1)
+  },
+)
 
 test.for([...ALWAYS_RUN, "cluster-tests/local-cluster/main-job.test.ts"])("%s runs in every sample", (pattern) => {
   expect(TESTS.some((file) => matchesGlob(file, pattern))).toBe(true)

@@ -1,5 +1,5 @@
 // Chooses the test files that .ci/run leaves out. The files of a rotating tier are dealt into three groups, and the
-// sample decides which groups run.
+// sample decides which group runs.
 //
 // INVARIANT: every file runs in at least one of any three successive samples.
 import { matchesGlob } from "node:path"
@@ -8,8 +8,7 @@ import { LONGEST_FILES } from "./longest-first.ts"
 import { PROJECTS } from "./projects.ts"
 import { TURNS } from "./sample.ts"
 
-/** How many of its groups each rotating tier runs in one sample. */
-const GROUPS_RUN: Readonly<Record<string, number>> = { slow: 2, processes: 1, page: 1, containers: 1 }
+const ROTATING_TIERS = ["slow", "processes", "page", "containers"]
 
 export const ALWAYS_RUN: readonly string[] = [
   "cluster-tests/upgrades/rolling-upgrade.processes.test.ts",
@@ -33,10 +32,10 @@ export const ALWAYS_RUN: readonly string[] = [
 /** Returns those of `files` that do not run in the sample. A change to a file does not move the others between groups. */
 export function leftOut(files: readonly string[], sample: number, changed: ReadonlySet<string>): string[] {
   const catchers = new Set(BUGS.map(({ test: [file] }) => file))
-  return Object.entries(GROUPS_RUN).flatMap(([tier, groupsRun]) =>
+  return ROTATING_TIERS.flatMap((tier) =>
     dealingOrder(files.filter((file) => matchesAny(file, PROJECTS[tier]!.include)))
       .filter((file) => !matchesAny(file, ALWAYS_RUN) && !catchers.has(file))
-      .filter((file, index) => (index + sample) % TURNS >= groupsRun && !changed.has(file))
+      .filter((file, index) => (index + sample) % TURNS !== 0 && !changed.has(file))
       .toSorted(),
   )
 }
