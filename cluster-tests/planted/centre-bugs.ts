@@ -2,6 +2,8 @@
 import type { PlantedBug } from "./planted-bug.ts"
 
 const LEASE_TEST = "cluster-tests/membership/centre-leases.slow.test.ts"
+const GLOBAL_TEST = "cluster-tests/centres/global-levels.slow.test.ts"
+const UPKEEP_TEST = "cluster-tests/centres/home-upkeep.slow.test.ts"
 
 export const CENTRE_BUGS: readonly PlantedBug[] = [
   {
@@ -28,5 +30,69 @@ export const CENTRE_BUGS: readonly PlantedBug[] = [
     file: "node/metadata/metadata-lease.ts",
     right: "this.#deps.home.isReachable || !this.#mayRunUnchecked",
     wrong: "!this.#mayRunUnchecked",
+  },
+  {
+    name: "view-streamed-from-abroad",
+    description: "A view is streamed from other data centres, whose entries no base replica at home would retract.",
+    test: [UPKEEP_TEST, "from its own centre"],
+    file: "coordinator/moves/copy-sources.ts",
+    right: ".read.some(isSource) ? scope : snapshot",
+    wrong: ".read.some(isSource) ? snapshot : snapshot",
+  },
+  {
+    name: "lost-view-not-streamed",
+    description: "A data centre that has lost its only replica of a view does not take the view from another.",
+    test: [UPKEEP_TEST, "its only replica"],
+    file: "coordinator/moves/copy-sources.ts",
+    right: ".read.some(isSource) ? scope : snapshot",
+    wrong: ".read.some(isSource) ? scope : scope",
+  },
+  {
+    name: "result-repaired-across-centres",
+    description: "Repair takes the different timestamps of two centres' results for damage.",
+    test: [UPKEEP_TEST, "leaves the result tables"],
+    file: "coordinator/repair/repairs.ts",
+    right: "snapshot.scopeOf(table).ranges(",
+    wrong: "snapshot.ranges(",
+  },
+  {
+    name: "scope-changes-unnoticed",
+    description: "A view's scope changes without the scrub that removes the entries of other centres.",
+    test: [UPKEEP_TEST, "the upgrade removes"],
+    file: "coordinator/cluster/snapshot.ts",
+    right: "changesScope(state, changed)",
+    wrong: "false",
+  },
+  {
+    name: "global-wait-without-repair",
+    description: "A wait at QUORUM leaves a centre without the writes that it has missed.",
+    test: [GLOBAL_TEST, "centre has missed"],
+    file: "coordinator/statements/repairing-wait.ts",
+    right: "repairsBase || (!isLocal &&",
+    wrong: "repairsBase || (false &&",
+  },
+  {
+    name: "synchronous-view-stays-home",
+    description: "A synchronous view retracts a row only in the centres whose replicas have held it.",
+    test: [GLOBAL_TEST, "retracts the old key"],
+    file: "data/views/derived-apart.ts",
+    right: "!maintenanceOf(view).isSynchronous",
+    wrong: "true",
+  },
+  {
+    name: "transactional-view-stays-home",
+    description: "The views of a transactional table stay in each data centre.",
+    test: [GLOBAL_TEST, "transactional table"],
+    file: "data/views/derived-apart.ts",
+    right: "transactionalMode !== undefined",
+    wrong: "false",
+  },
+  {
+    name: "results-merged-across-centres",
+    description: "A read at QUORUM merges the results of several centres.",
+    test: [GLOBAL_TEST, "does not merge"],
+    file: "coordinator/reads/read-replicas.ts",
+    right: "chosen.required < 2",
+    wrong: "true",
   },
 ]

@@ -42,11 +42,13 @@ test("the statement that makes a view need other data centres warns", async () =
   const replication = "WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 1"
   for (const [statement, ...views] of [
     [`CREATE KEYSPACE d ${replication}}`],
-    ["CREATE TABLE d.t (p int PRIMARY KEY, a int)"],
+    ["CREATE TABLE d.t (p int PRIMARY KEY, a int) WITH transactional_mode = 'full'"],
+    ["CREATE TABLE d.u (p int PRIMARY KEY, a int)"],
     [`CREATE MATERIALIZED VIEW d.early REFRESH ON COMMIT AS ${TOP}`],
     [`ALTER KEYSPACE d ${replication}, 'dc2': 1}`, "d.early"],
     [`CREATE MATERIALIZED VIEW d.v REFRESH ON COMMIT AS ${TOP}`, "d.v"],
     ["CREATE MATERIALIZED VIEW d.plain REFRESH ON COMMIT AS SELECT a, count(*) FROM t GROUP BY a"],
+    [`CREATE MATERIALIZED VIEW d.apart REFRESH ON COMMIT AS ${TOP.replace(/\bt\b/, "u")}`],
     [`CREATE MATERIALIZED VIEW d.late AS ${TOP}`],
     ["ALTER MATERIALIZED VIEW d.late WITH synchronous_updates = true", "d.late"],
   ]) {

@@ -9,13 +9,13 @@ import { nodeName } from "./node-names.ts"
 
 export class ClusterView {
   readonly self: NodeId
-  readonly #metadata: ClusterMetadata
+  readonly #metadata: Pick<ClusterMetadata, "current">
   readonly #liveness: Liveness
   /** The snapshot from which `#dataCenter` was cached. */
   #dataCenterSnapshot: Snapshot | null = null
   #dataCenter = ""
 
-  constructor(self: NodeId, metadata: ClusterMetadata, liveness: Liveness) {
+  constructor(self: NodeId, metadata: Pick<ClusterMetadata, "current">, liveness: Liveness) {
     this.self = self
     this.#metadata = metadata
     this.#liveness = liveness
@@ -23,6 +23,11 @@ export class ClusterView {
 
   snapshot(): Snapshot {
     return this.#metadata.current()
+  }
+
+  /** Returns the view of a part of the cluster, which `part` picks from each snapshot. */
+  within(part: (whole: Snapshot) => Snapshot): ClusterView {
+    return new ClusterView(this.self, { current: () => part(this.snapshot()) }, this.#liveness)
   }
 
   isAlive(node: NodeId): boolean {

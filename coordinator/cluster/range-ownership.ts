@@ -3,6 +3,7 @@ import { int64Text } from "../../data/support/timestamp.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 import type { PlacedRange } from "./placement.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import type { TableSchema } from "../../data/schema/schema.ts"
 
 /** Maps the end token of each range, in decimal, to the addresses of its replicas. Used by DESCRIBE CLUSTER. */
 export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string, readonly string[]> {
@@ -24,4 +25,9 @@ const ownersIn = memoized(
 /** The nodes that receive writes for at least one range of the keyspace. */
 export function ownersOf(snapshot: Snapshot, keyspace: string): number[] {
   return [...ownersIn(snapshot.ranges(keyspace))]
+}
+
+/** The owners that maintain this node's copy of a view or result table (`Snapshot.scopeOf`). */
+export function scopeOwnersOf(snapshot: Snapshot, table: TableSchema): number[] {
+  return ownersOf(snapshot.scopeOf(table), table.keyspace)
 }

@@ -75,3 +75,11 @@ export function parseReplication(
 export function factorOf(replication: Replication, dataCenter: string): number {
   return replication.kind === "networkTopology" ? (replication.dataCenters.get(dataCenter) ?? 0) : replication.factor
 }
+
+/**
+ * Whether the data centres derive and build views on their own, as they do from 0.10.0. The metadata state machine
+ * asks this instead of the upgrade gate (release.ts), because a log entry must have the same result in every release.
+ */
+export function hasHomes({ release = 0 }: { readonly release?: number }): boolean {
+  return release >= 14
+}

@@ -5,7 +5,7 @@
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { resultsFedBy } from "../../data/views/stages.ts"
 import { maxOf } from "../../data/support/arrays.ts"
-import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableId } from "../../data/schema/schema.ts"
+import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableId, TableSchema } from "../../data/schema/schema.ts"
 import { changedDescriptors, withEditedTables } from "../../data/schema/schema-changes.ts"
 import { resolveSchema } from "../../data/schema/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor } from "../../data/schema/roles.ts"
@@ -45,6 +45,7 @@ import {
 import { withEmptiedViewsMarked } from "./emptied-views.ts"
 import { type FillRecords, NO_FILLS, recordsWithin, withFillRecord } from "./fill-records.ts"
 import { withEpochs } from "./table-epochs.ts"
+import { HomeRing, changesScope, homeTablesOf } from "./home.ts"
 
 /**
  * The complete cluster metadata at one epoch. It is stored in the metadata state file and sent to followers that need
@@ -135,7 +136,8 @@ export function emptyState(clusterName: string, clusterId = ""): MetadataState {
 
 /** Returns the state after one more log entry. Throws StaleSchemaError if the change does not fit the state. */
 export function applyChange(state: MetadataState, change: Change): MetadataState {
-  const next = withViewStateUpdated(state, applyDirectEffects(state, change))
+  const changed = withViewStateUpdated(state, applyDirectEffects(state, change))
+  const next = changed.ringEpoch !== changed.epoch && changesScope(state, changed) ? fenced(changed) : changed
   // No keyspace is spread before the upgrade, so fixing the machines of the existing members moves no replica.
   const nodes = next.release === undefined ? next.nodes : withPlacedMachines(next.nodes)
   return nodes === next.nodes ? next : { ...next, nodes }
@@ -267,12 +269,17 @@ function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch)
 function applyDamage(state: MetadataState, change: DamageChange, epoch: Epoch): MetadataState {
   const { damage = NO_DAMAGE } = state
   if (change.kind === "marks") return { ...state, epoch, damage: withMarks(damage, change) }
-  if (change.kind === "fence")
-    return { ...state, epoch, ringEpoch: epoch, fence: { epoch, ringEpoch: unfencedRingEpoch(state) } }
+  if (change.kind === "fence") return fenced({ ...state, epoch })
   const next = applyRemove(state, change.node, epoch)
   const before = buildSnapshot(state, [], null)
   const gaps = [...damage.gaps, ...gapsBetween(before, buildSnapshot(next, [], before))]
   return { ...next, damage: { ...damage, gaps: gaps.filter(({ node }) => node !== change.node) } }
+}
+
+/** Makes the state's epoch count as a change of owners, although none has changed. */
+function fenced(state: MetadataState): MetadataState {
+  const { epoch } = state
+  return { ...state, ringEpoch: epoch, fence: { epoch, ringEpoch: unfencedRingEpoch(state) } }
 }
 
 function unfencedRingEpoch({ fence, ringEpoch }: MetadataState): Epoch {
@@ -421,18 +428,21 @@ export function discardsData(before: MetadataState, after: MetadataState): boole
 }
 
 /**
- * Builds the Snapshot of a state. `system` holds the built-in keyspaces. Unchanged parts are reused from `previous`.
+ * Builds the Snapshot of a state, as the node `self` sees it. `system` holds the built-in keyspaces. Unchanged parts are
+ * reused from `previous`.
  */
 export function buildSnapshot(
   state: MetadataState,
   system: readonly KeyspaceSchema[],
   previous: Snapshot | null,
+  self: number | null = null,
 ): Snapshot {
   const schema =
     previous !== null && previous.schemaDescriptor === state.schema
       ? previous.schema
       : resolveSchema(state.schema, system, evaluatorOf, previous?.schema)
-  return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null)
+  const centre = state.nodes.find(({ node }) => node === self)?.dataCenter ?? ""
+  return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null, centre)
 }
 
 class StateSnapshot implements Snapshot {
@@ -441,9 +451,13 @@ class StateSnapshot implements Snapshot {
   readonly nodes: ReadonlyMap<number, NodeDescriptor>
   readonly viewBuilds: ReadonlyMap<TableId, ReadonlyMap<number, "STARTED" | "SUCCESS">>
   readonly damage: ClusterDamage
+  readonly homeRing: HomeRing
   readonly #ring: TokenRing
+  #home: Snapshot | null = null
+  #homeTables: ReadonlySet<TableId> | null = null
 
-  constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null) {
+  constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null, centre: string) {
+    this.homeRing = previous?.homeRing.centre === centre ? previous.homeRing : new HomeRing(centre)
     this.state = state
     this.schema = schema
     this.nodes =
@@ -512,6 +526,13 @@ class StateSnapshot implements Snapshot {
   get protection(): Protection {
     return this.state.protection ?? UNPROTECTED
   }
+  get home(): Snapshot {
+    return (this.#home ??= new HomeSnapshot(this))
+  }
+  scopeOf({ id, keyspace }: Pick<TableSchema, "id" | "keyspace">): Snapshot {
+    this.#homeTables ??= homeTablesOf(this.state)
+    return this.#homeTables.has(id) && this.homeRing.cuts(this.#ring.replication(keyspace)) ? this.home : this
+  }
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement {
     return this.#ring.placement(keyspace, tokenHigh, tokenLow)
   }
@@ -526,5 +547,40 @@ class StateSnapshot implements Snapshot {
   }
   truncationEpoch(table: TableId): Epoch {
     return this.schema.tableById(table)?.descriptor.truncationEpoch || (this.state.systemTruncations[table] ?? 0)
+  }
+}
+
+class HomeSnapshot extends StateSnapshot {
+  override readonly nodes: ReadonlyMap<number, NodeDescriptor>
+  readonly #whole: StateSnapshot
+
+  constructor(whole: StateSnapshot) {
+    const { state, schema, homeRing } = whole
+    super(state, schema, whole, homeRing.centre)
+    this.#whole = whole
+    this.nodes = new Map([...whole.nodes].filter(([, { dataCenter }]) => dataCenter === homeRing.centre))
+  }
+
+  override get home(): Snapshot {
+    return this
+  }
+  override scopeOf(table: Pick<TableSchema, "id" | "keyspace">): Snapshot {
+    return this.#whole.scopeOf(table)
+  }
+  override placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement {
+    const placement = this.#whole.placement(keyspace, tokenHigh, tokenLow)
+    return this.#isCut(keyspace) ? this.homeRing.placement(placement, this.nodes) : placement
+  }
+  override ranges(keyspace: string): readonly PlacedRange[] {
+    const ranges = this.#whole.ranges(keyspace)
+    return this.#isCut(keyspace) ? this.homeRing.ranges(ranges, this.nodes) : ranges
+  }
+  override replication(keyspace: string): Replication {
+    const replication = this.#whole.replication(keyspace)
+    return this.#isCut(keyspace) ? this.homeRing.replication(replication) : replication
+  }
+
+  #isCut(keyspace: string): boolean {
+    return this.homeRing.cuts(this.#whole.replication(keyspace))
   }
 }

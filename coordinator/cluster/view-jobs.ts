@@ -14,13 +14,13 @@
 //   cancelled    the job was stopped early                                            cancel
 //
 // A job with a time range has no tasks. Its last step `progress` makes it done (range-refreshes.ts).
-import type { Epoch, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema/schema.ts"
+import type { Epoch, KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema/schema.ts"
 import { changedDescriptors, memoized } from "../../data/schema/schema-changes.ts"
 import { isImmediate, maintenanceOf } from "../../data/views/view-maintenance.ts"
 import type { ViewScope } from "../../data/views/view-scope.ts"
 import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { NO_RANGE_PROGRESS, type RangeProgress, type RefreshRange } from "./range-refreshes.ts"
-import { parseReplication } from "./replication.ts"
+import { hasHomes, parseReplication } from "./replication.ts"
 
 export const MAX_RUNNING_JOBS = 64
 /** Ended jobs to keep per kind, so that scheduled refreshes do not evict the jobs that an operator has requested. */
@@ -131,6 +131,8 @@ interface Cluster {
   readonly schema: SchemaDescriptor
   readonly nodes: readonly { readonly node: number; readonly dataCenter: string; readonly tokens: readonly unknown[] }[]
   readonly viewBuilds: readonly ViewBuild[]
+  readonly release?: number
+  readonly readReplications?: Readonly<Record<string, unknown>>
 }
 
 export function jobId(kind: JobOrder["kind"] | "build" | "scrub", number: number): string {
@@ -236,16 +238,21 @@ export const viewsOf = memoized((schema: SchemaDescriptor): ReadonlyMap<TableId,
   return views
 })
 
-/** Whether every node that has tokens has finished building the view. */
-export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
-  const statuses = buildsByView(viewBuilds).get(view)
+/** Whether every node that may hold data of the view has finished building it (`buildersOf`). */
+export function isBuilt(view: TableId, cluster: Cluster): boolean {
+  const statuses = buildsByView(cluster.viewBuilds).get(view)
+  const isAltered = Object.hasOwn(cluster.readReplications ?? {}, keyspaceOf(view, cluster.schema)?.name ?? "")
+  const nodes = hasHomes(cluster) && !isAltered ? replicasOf(view, cluster) : cluster.nodes
   return nodes.every(({ node, tokens }) => tokens.length === 0 || statuses?.get(node) === "SUCCESS")
+}
+
+function keyspaceOf(table: TableId, { keyspaces }: SchemaDescriptor): KeyspaceDescriptor | undefined {
+  return keyspaces.find(({ tables }) => tables.some(({ id }) => id === table))
 }
 
 /** The nodes that may hold data of the view. */
 function replicasOf(view: TableId, { schema, nodes }: Cluster): Cluster["nodes"] {
-  const keyspace = schema.keyspaces.find(({ tables }) => tables.some(({ id }) => id === view))
-  const { dataCenters } = parseReplication(keyspace?.replication ?? {}, 0)
+  const { dataCenters } = parseReplication(keyspaceOf(view, schema)?.replication ?? {}, 0)
   return nodes.filter(
     ({ tokens, dataCenter }) => tokens.length > 0 && (dataCenters.size === 0 || dataCenters.has(dataCenter)),
   )

@@ -7,7 +7,7 @@ import { incompleteIn, type IncompleteRanges, splitAtMarks } from "../cluster/cl
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { outsideQuorum } from "../cluster/consistency.ts"
 import { isLost } from "../cluster/moves.ts"
-import { readReplication, type Sources, sourcesOfRebuild } from "../moves/copy-sources.ts"
+import { readReplication, type Sources, sourceScope, sourcesOfRebuild } from "../moves/copy-sources.ts"
 import { ownedRanges } from "../moves/move-ranges.ts"
 import { paxosTable } from "../paxos/paxos-table.ts"
 import { type SourceChoice, chooseSources } from "../../data/store/source-choice.ts"
@@ -62,7 +62,12 @@ function piecesOf(inputs: PlanInputs, keyspace: string, table: TableSchema, mark
     .flatMap((range) => splitAtMarks([...marks, ...reported], range))
     .flatMap((range) => {
       const isGain = marks.every(({ cause, ranges }) => cause === "gained" || !overlaps(ranges, range))
-      return judge(inputs, { keyspace, table, range }, reported, isGain)
+      return judge(
+        { ...inputs, snapshot: sourceScope(snapshot, table, range.end, self) },
+        { keyspace, table, range },
+        reported,
+        isGain,
+      )
     })
 }
 

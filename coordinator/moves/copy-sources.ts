@@ -7,12 +7,13 @@
 //
 // A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an
 // operator can declare it lost. An owner that is incomplete in the range counts as down (ownership-copy.ts).
-import type { Placement } from "../../data/ring/topology.ts"
+import type { Placement, Token } from "../../data/ring/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { outsideQuorum } from "../cluster/consistency.ts"
 import { isLost } from "../cluster/moves.ts"
 import { type Replication, factorOf } from "../cluster/replication.ts"
+import type { TableSchema } from "../../data/schema/schema.ts"
 
 /** The sources of one range. If both lists are empty, the range has no owner left. */
 export interface Sources {
@@ -25,6 +26,16 @@ export interface Sources {
 interface QuorumGroup {
   readonly owners: readonly NodeId[]
   readonly factor: number
+}
+
+/**
+ * Returns the part of the cluster from which the token's range is streamed. A table that stays at home comes from there,
+ * unless no source is left at home. The scrub that follows then removes the entries that no base replica at home has.
+ */
+export function sourceScope(snapshot: Snapshot, table: TableSchema, { high, low }: Token, receiver?: NodeId): Snapshot {
+  const scope = snapshot.scopeOf(table)
+  const isSource = (node: NodeId): boolean => node !== receiver && !isLost(snapshot, node)
+  return scope.placement(table.keyspace, high, low).read.some(isSource) ? scope : snapshot
 }
 
 export function sourcesOfMove(

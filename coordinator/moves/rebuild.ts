@@ -4,11 +4,12 @@ import type { NodeId } from "../../runtime/network.ts"
 import type { StateFile } from "../../runtime/state-file.ts"
 import type { Liveness } from "../cluster/cluster-metadata.ts"
 import { Checkpoint } from "./checkpoint.ts"
-import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
+import { type Sources, sourceScope, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
 import { type Run, Runs } from "../cluster/runs.ts"
 import { nodeName } from "../cluster/node-names.ts"
+import type { TableSchema } from "../../data/schema/schema.ts"
 
 /**
  * How long a required source may be down before the rebuild fails. Unlike a move (a range movement), a rebuild has a
@@ -20,6 +21,8 @@ export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "cl
   readonly self: NodeId
   /** The checkpoint of a rebuild. */
   readonly rebuilding: StateFile
+  /** Durably schedules the scrub of a view, or of the views of a result table. */
+  suspectViews?(table: TableSchema): Promise<void>
 }
 
 /** "busy" means that another rebuild is running, and "interrupted" that token ownership changed during this one. */
@@ -84,6 +87,7 @@ export class Rebuild {
     this.#downSinceMs.clear()
     // Only an identical command resumes from the checkpoint, because other sources may have rows that these lacked.
     const checkpoint = new Checkpoint(rebuilding, 0, JSON.stringify([keyspace, dataCenter]))
+    const fromAbroad = new Set<TableSchema>()
     await this.#copy({
       title: "Rebuild",
       begun: (measure) => (run.measure = measure),
@@ -91,9 +95,12 @@ export class Rebuild {
       checkpoint,
       shouldContinue,
       rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
-      sourcesOf: (name, _table, { end }, usable) =>
-        this.#sources(name, snapshot.placement(name, end.high, end.low), dataCenter, usable),
-    })
+      sourcesOf: (name, table, { end }, usable) => {
+        const scope = dataCenter === null ? sourceScope(snapshot, table, end, self) : snapshot
+        if (scope !== snapshot.scopeOf(table)) fromAbroad.add(table)
+        return this.#sources(name, scope.placement(name, end.high, end.low), dataCenter, usable)
+      },
+    }).finally(() => Promise.all([...fromAbroad].map(async (table) => this.#options.suspectViews?.(table))))
     if (!shouldContinue()) return false
     // Clear the checkpoint, so that the next rebuild starts from the beginning.
     await rebuilding.write(null)

@@ -71,7 +71,7 @@ export class RepairProofs {
     since: Epoch,
   ): { isFull: boolean; limitSeconds: number } | null {
     const { self, metadata, clock, canStore, trustedSeconds } = this.#options
-    const replicas = ownReplicaSet(metadata.current(), table.keyspace, self)
+    const replicas = ownReplicaSet(metadata.current().scopeOf(table), table.keyspace, self)
     if (replicas.moving.length > 0 || replicas.since !== since) return null
     const bounds = this.#current(table.id) ?? this.#create(table)
     const boundSeconds = Math.floor(clock.nowMicros() / 1e6)
@@ -128,7 +128,7 @@ export class RepairProofs {
    */
   provenBefore({ id, keyspace }: TableSchema): number {
     const { self, metadata } = this.#options
-    const { moving, shared } = ownReplicaSet(metadata.current(), keyspace, self)
+    const { moving, shared } = ownReplicaSet(metadata.current().scopeOf({ id, keyspace }), keyspace, self)
     if (moving.length > 0) return 0
     if (shared.length === 0) return Infinity
     return this.#current(id)?.earliest(shared) ?? 0

@@ -32,6 +32,8 @@ export interface ReconciliationOptions {
 export class TableReconciliation {
   /** Why it has not finished. */
   obstacle = "its base tables are being repaired"
+  /** The replicas that were not part of the repair of one of their ranges. */
+  readonly leftOut = new Set<NodeId>()
   readonly #options: ReconciliationOptions
   /** The replicas that have made a session fail. They are left out where the others suffice. */
   readonly #failed = new Set<NodeId>()
@@ -85,6 +87,8 @@ export class TableReconciliation {
         firstTimeoutMs: FIRST_TIMEOUT_MS,
       }
       if (replicas.length > 1) await this.#options.repairs.repair(session, { isFull: false, isSlow: false })
+      const { read } = this.#options.cluster.snapshot().placement(table.keyspace, range.end.high, range.end.low)
+      for (const node of read) if (!replicas.includes(node)) this.leftOut.add(node)
       return true
     } catch (error) {
       if (!(error instanceof RepairError)) throw error

@@ -21,6 +21,9 @@ export class GroupCompletion implements Completion {
   get isBackground(): boolean | undefined {
     return this.#whole.isBackground
   }
+  get scope(): Completion["scope"] {
+    return this.#whole.scope
+  }
   get replicaLimit(): number | undefined {
     return this.#whole.replicaLimit
   }

@@ -82,7 +82,7 @@ export interface ScrubResponse {
 }
 
 /** Computes the response to a request from another node or from this one. The handler may keep `payload`. */
-export type RequestHandler = (payload: Buffer) => Promise<Buffer>
+export type RequestHandler = (payload: Buffer, from: NodeId) => Promise<Buffer>
 
 export class ScrubMessages {
   readonly #deps: CallDeps
@@ -136,7 +136,7 @@ export class ScrubMessages {
   }
 
   async #askSelf(kind: ScrubRequestKind, payload: Buffer): Promise<ScrubResponse | null> {
-    const answer = await (this.#handlers.get(kind) as RequestHandler)(payload)
+    const answer = await (this.#handlers.get(kind) as RequestHandler)(payload, this.#deps.router.self)
     return { epoch: this.#epoch(), payload: answer }
   }
 
@@ -145,7 +145,7 @@ export class ScrubMessages {
     // Ignore an unknown kind of request, which comes from a newer release.
     if (answer === undefined) return
     const { router, reportBug } = this.#deps
-    answer(Buffer.from(bytes.subarray(at + 1))).then(
+    answer(Buffer.from(bytes.subarray(at + 1)), from).then(
       (payload) => {
         router.begin(VERB.scrubAnswer, 0, requestId).bytes(payload)
         router.send(from)

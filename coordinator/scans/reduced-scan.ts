@@ -19,7 +19,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { type ReadAdmission, overloadedByReads } from "../reads/read-admission.ts"
 import type { ReadPath } from "../reads/read-path.ts"
-import { chooseReplicas } from "../reads/read-replicas.ts"
+import { chooseReplicasOf } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -106,7 +106,7 @@ export class ReducedScan {
     const rest = { target: { kind: "range", range } as const, after: position && { ...position, token: position } }
     const [piece] = ringPieces(rest, view.snapshot().ranges(keyspace), (node) => view.isAlive(node))
     if (piece === undefined || admission.isFullFor(id)) return [piece?.range ?? range, []]
-    const replicas = chooseReplicas(view, latency, keyspace, piece.placement.read, this.#consistency)
+    const replicas = chooseReplicasOf(view, latency, this.#command.table, piece.placement.read, this.#consistency)
     return [piece.range, replicas instanceof UnavailableError ? [] : replicas.contacts]
   }
 

@@ -34,8 +34,8 @@ export class BuildWaits {
   }
 
   /** A stall is reported some seconds beyond its end, so only a wait for the stages tells whether it still holds. */
-  async untilRecovered(view: TableSchema, { cause }: Stall, deadlineMs: number): Promise<void> {
-    await this.#deps.viewJobs.waits.forRead(view, "quorum", deadlineMs).catch((error: unknown) => {
+  async untilRecovered(view: TableSchema, { cause }: Stall, deadlineMs: number, isLocal: boolean): Promise<void> {
+    await this.#deps.viewJobs.waits.forRead(view, isLocal ? "local" : "quorum", deadlineMs).catch((error: unknown) => {
       if (!(error instanceof OverloadedError)) throw error
       throw new InvalidRequestError(
         `Materialized view ${shownFullName(view)} differs from its query until the failing row is corrected: ${cause}`,

@@ -8,7 +8,7 @@ import type { QueryOptions } from "../../cql/request.ts"
 import { maxOf } from "../../data/support/arrays.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema/schema.ts"
 import { readersWait } from "../../data/views/view-maintenance.ts"
-import { isSerial } from "../cluster/consistency.ts"
+import { isDataCenterLocal, isSerial } from "../cluster/consistency.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 
@@ -43,7 +43,8 @@ export class CurrentReads {
     // Such a read of the table would also see writes that less than a quorum has.
     const needsAll = consistency !== CONSISTENCY.eachQuorum && this.#beyondQuorum(view, consistency) > 0
     const untilMs = deadlineMs ?? clock.monotonicMs() + coordinator.timeouts.readMs
-    await viewJobs.waits.forRead(view, needsAll ? "all" : "quorum", untilMs)
+    const isLocal = isDataCenterLocal(consistency)
+    await viewJobs.waits.forRead(view, isLocal ? "local" : needsAll ? "all" : "quorum", untilMs)
     if (!this.#awaited.has(view.id))
       for (const known of this.#awaited.keys()) if (schema.tableById(known) === null) this.#awaited.delete(known)
     this.#awaited.set(view.id, Math.max(this.#awaited.get(view.id) ?? 0, epoch))

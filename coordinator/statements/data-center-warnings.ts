@@ -1,5 +1,5 @@
-// Warns when a statement makes the reads of a view depend on other data centres. Each can update a stage on its own, so a
-// current read waits for all of them, even at LOCAL_QUORUM.
+// Warns when a statement makes the reads of a view depend on other data centres. If the centres share the results of a stage,
+// a current read waits for all of them, even at LOCAL_QUORUM.
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import type { SchemaOutcome } from "../../cql/plan.ts"
 import { lookupOf } from "../../cql/views/stored/dependencies.ts"
@@ -7,6 +7,8 @@ import { ownerOf } from "../../data/schema/logical-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import { maintenanceOf } from "../../data/views/view-maintenance.ts"
 import { parseReplication } from "../cluster/replication.ts"
+import { derivedApartIn } from "../../data/views/derived-apart.ts"
+import { upstreamOf } from "../../data/views/stages.ts"
 
 export function dataCenterWarnings(before: SchemaDescriptor, { next, event }: SchemaOutcome): string[] {
   if (event === null) return []
@@ -27,6 +29,9 @@ function spreadViews(schema: SchemaDescriptor, name: string): TableDescriptor[] 
   const waiting = keyspace.tables.filter(
     (each) =>
       each.view?.isStaged === true &&
+      upstreamOf(each, lookupOf(keyspace)).some(
+        ({ id, stage }) => stage !== undefined && !derivedApartIn(keyspace).has(id),
+      ) &&
       each.view.copy !== "predecessor" &&
       each.unstored === undefined &&
       maintenanceOf(each).isSynchronous,

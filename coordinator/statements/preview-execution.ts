@@ -195,9 +195,9 @@ export class PreviewExecution {
   ): Promise<CommandCheck[]> {
     const views = sources.filter(({ kind }) => kind === "view")
     for (const view of views) {
-      await this.#viewReads.admit(view, options.deadlineMs)
+      await this.#viewReads.admit(view, options)
       await this.#viewReads.current.wait(view, options)
-      this.#viewReads.begin(view, Math.floor(nowMs / 1000), reply)
+      this.#viewReads.begin(view, options.consistency, Math.floor(nowMs / 1000), reply)
     }
     return views.flatMap((view) => this.#viewReads.omissionCheck(view) ?? [])
   }

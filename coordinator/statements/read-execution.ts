@@ -108,7 +108,7 @@ export class ReadExecution {
     validateForRead(options.consistency)
     if (isSerial(options.consistency))
       throw this.#viewReads.serialRefusal(table, options.consistency, sourceOf(usedPlan)?.isScan)
-    const built = this.#viewReads.admit(table, options.deadlineMs)
+    const built = this.#viewReads.admit(table, options)
     if (built === null && !readersWait(table)) return this.#read(usedPlan, options, reply, isChanged, session)
     replyOnFailure(this.#readAfter(built, usedPlan, copyOptions(options), reply, isChanged, session), reply, session)
   }
@@ -129,7 +129,7 @@ export class ReadExecution {
     if (wait !== null) {
       session?.event("Waiting for the stages of the view")
       await wait
-      await this.#viewReads.admit(plan.table, options.deadlineMs)
+      await this.#viewReads.admit(plan.table, options)
     }
     this.#read(plan, options, reply, metadataChanged, session)
   }
@@ -158,7 +158,7 @@ export class ReadExecution {
     const { table, checkedAgainst } = requestedPlan
     let nowSeconds = this.#requestClock.nowSeconds(options)
     if (table.view !== null) {
-      nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
+      nowSeconds = this.#viewReads.begin(table, options.consistency, nowSeconds, reply)
       this.#viewReads.scans.warn(requestedPlan, reply)
     }
     const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan

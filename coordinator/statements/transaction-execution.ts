@@ -147,7 +147,8 @@ export class TransactionExecution {
     for (const id of new Set((writes.length > 0 ? writes : reads).map(({ table }) => table.id)))
       latencies.done(id, writes.length > 0 ? OPERATION.write : OPERATION.read, begunMs, reply.statement)
     for (const { table } of reads)
-      if (table.view !== null) viewReads.begin(table, requestClock.nowSeconds(context.options), reply)
+      if (table.view !== null)
+        viewReads.begin(table, CONSISTENCY.serial, requestClock.nowSeconds(context.options), reply)
     // Each attempt has added the guardrails' warnings.
     const warnings = new Set([...(reply.warnings ?? []), ...(page?.warnings ?? []), ...(work.warnings ?? [])])
     if (warnings.size > 0) reply.warnings = [...warnings]

@@ -1,7 +1,7 @@
 // The extra steps in reading a materialized view: waiting for its build, choosing the time at which TTLs are evaluated,
 // failing where it lacks rows, and warning the client if it lags.
 import { type Consistency, InvalidRequestError, OverloadedError, consistencyName } from "../../cql/errors.ts"
-import type { Reply } from "../../cql/request.ts"
+import type { QueryOptions, Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/views/stored/refresh-option.ts"
 import { OMISSION_CAUSES } from "../../cql/explain/view-failure.ts"
 import { isExtendedView } from "../../cql/select/sql-reads.ts"
@@ -15,6 +15,7 @@ import {
   allDefinedViews,
   buildState,
   deferredIn,
+  isBuiltAtHome,
   isCatchingUp,
   isEmptied,
   refreshedAt,
@@ -33,6 +34,7 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import { whyNotAtomic } from "../../data/views/atomic-views.ts"
 import { lookupIn } from "../../data/views/stages.ts"
 import { ScanWarnings } from "./scan-warnings.ts"
+import { isDataCenterLocal } from "../cluster/consistency.ts"
 
 /** How long reads wait for a Cassandra-style view that is being built. A small build ends within this time. */
 const SHORT_BUILD_MS = 1000
@@ -40,6 +42,8 @@ const SHORT_BUILD_MS = 1000
 interface Caveat {
   /** "partial" is a Cassandra-style view that is being built. A view that "lags" lacks only recent writes. */
   readonly state: ReturnType<typeof buildState> | "partial" | "lags"
+  /** The state for reads at local levels, which need only the builds that reach this data centre. */
+  readonly localState: Caveat["state"]
   readonly refreshedAtSeconds: number | null
   readonly refreshes: readonly Refresh[]
 }
@@ -89,17 +93,21 @@ export class ViewReads {
    * Returns null if the view can be read now, and otherwise a promise that resolves once it can. Throws or rejects with
    * InvalidRequestError for a dropped, deferred or wrong view, and with OverloadedError for one that is not built in time.
    */
-  admit(view: TableSchema, deadlineMs?: number): Promise<void> | null {
-    const state = this.#stateOf(view)
+  admit(
+    view: TableSchema,
+    { consistency, deadlineMs }: Pick<QueryOptions, "consistency" | "deadlineMs">,
+  ): Promise<void> | null {
+    const state = this.#stateOf(view, consistency)
     const stall = this.#stalls.of(view)
     if (state !== "building" && state !== "partial" && stall?.isLasting !== true) return null
     const nowMs = this.#clock.monotonicMs()
     const endMs = deadlineMs ?? nowMs + this.#coordinator.timeouts.readMs
-    if (state === "building") return this.#wait(view, state, endMs)
-    if (stall?.isLasting === true) return this.#builds.untilRecovered(view, stall, endMs)
+    if (state === "building") return this.#wait(view, consistency, endMs)
+    if (stall?.isLasting === true)
+      return this.#builds.untilRecovered(view, stall, endMs, isDataCenterLocal(consistency))
     const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
     this.#waitUntilMs.set(view.id, untilMs)
-    return nowMs < untilMs ? this.#wait(view, state, Math.min(untilMs, deadlineMs ?? Infinity)) : null
+    return nowMs < untilMs ? this.#wait(view, consistency, Math.min(untilMs, deadlineMs ?? Infinity)) : null
   }
 
   /** Returns the test that each command of a read must pass, or null. A Cassandra-style view only warns. */
@@ -109,16 +117,17 @@ export class ViewReads {
   }
 
   /** Like `begin`, but also tells of a build that a read would wait for. Throws for a deferred view. */
-  explain(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): void {
-    if (this.#stateOf(view) === "building") warn(reply, view, "is being built, so a read waits for the build or fails")
-    this.begin(view, nowSeconds, reply)
+  explain(view: TableSchema, level: Consistency, nowSeconds: number, reply: Pick<Reply, "warnings">): void {
+    if (this.#stateOf(view, level) === "building")
+      warn(reply, view, "is being built, so a read waits for the build or fails")
+    this.begin(view, level, nowSeconds, reply)
   }
 
   /**
    * Adds any warning to the reply, and returns the time, in seconds, as of which the view is read. That is the time of
    * its last refresh, or `nowSeconds` for a view that every write updates.
    */
-  begin(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
+  begin(view: TableSchema, level: Consistency, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
     const omitted = this.#omittedRows.of(view)
     if (omitted > 0 && !this.#isExtended(view))
       warn(reply, view, `omits ${omitted} ${omitted === 1 ? "row" : "rows"} of its input: ${OMISSION_CAUSES.key}`)
@@ -128,7 +137,7 @@ export class ViewReads {
     const owner = this.#ownerOf(view)
     const caveat = this.#caveatOf(owner)
     if (caveat === undefined) return nowSeconds
-    const warning = warningOf(owner, caveat, nowSeconds)
+    const warning = warningOf(owner, { ...caveat, state: stateAt(caveat, level) }, nowSeconds)
     if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
   }
@@ -145,13 +154,14 @@ export class ViewReads {
     return texts
   }
 
-  async #wait(view: TableSchema, state: Caveat["state"], deadlineMs: number): Promise<void> {
-    await this.#builds.until(() => this.#stateOf(view) === state, deadlineMs)
-    if (this.#stateOf(view) === "building") throw await this.#builds.failure(this.#ownerOf(view))
+  async #wait(view: TableSchema, level: Consistency, deadlineMs: number): Promise<void> {
+    const state = this.#stateOf(view, level)
+    await this.#builds.until(() => this.#stateOf(view, level) === state, deadlineMs)
+    if (this.#stateOf(view, level) === "building") throw await this.#builds.failure(this.#ownerOf(view))
   }
 
   /** Throws for a view that is dropped, replaced or deferred. */
-  #stateOf(view: TableSchema): Caveat["state"] {
+  #stateOf(view: TableSchema, level: Consistency): Caveat["state"] {
     const snapshot = this.#metadata.current()
     const { schema } = snapshot
     const current = schema.tableById(view.id)
@@ -159,7 +169,7 @@ export class ViewReads {
       throw schema.table(view.keyspace, shownName(view)) === null
         ? new InvalidRequestError(`table ${shownName(view)} does not exist`)
         : new OverloadedError(`Materialized view ${shownFullName(view)} changed while the read waited for it`)
-    const state = this.#caveatOf(view)?.state ?? "built"
+    const state = stateAt(this.#caveatOf(view), level)
     if (state === "deferred") throw deferredError(deferredIn(snapshot, current) as TableSchema)
     return state
   }
@@ -186,11 +196,13 @@ export class ViewReads {
     this.#snapshot = snapshot
     this.#caveats.clear()
     for (const view of allDefinedViews(snapshot)) {
-      const state = stateOf(snapshot, view)
+      const state = stateOf(snapshot, view, buildState(snapshot, view) === "built")
       const refreshedAtSeconds = refreshedAt(snapshot, view)
       const refreshes = refreshesBehind(snapshot, view)
-      if (state !== "built" || refreshes.length > 0)
-        this.#caveats.set(view.id, { state, refreshedAtSeconds, refreshes })
+      if (state !== "built" || refreshes.length > 0) {
+        const localState = stateOf(snapshot, view, isBuiltAtHome(snapshot, view))
+        this.#caveats.set(view.id, { state, localState, refreshedAtSeconds, refreshes })
+      }
     }
     for (const id of this.#waitUntilMs.keys())
       if (this.#caveats.get(id)?.state !== "partial") this.#waitUntilMs.delete(id)
@@ -201,14 +213,17 @@ function warn(reply: Pick<Reply, "warnings">, view: TableSchema, warning: string
   reply.warnings = [...(reply.warnings ?? []), `Materialized view ${shownFullName(view)} ${warning}`]
 }
 
-function stateOf(snapshot: Snapshot, view: TableSchema): Caveat["state"] {
+function stateAt(caveat: Caveat | undefined, level: Consistency): Caveat["state"] {
+  return (isDataCenterLocal(level) ? caveat?.localState : caveat?.state) ?? "built"
+}
+
+function stateOf(snapshot: Snapshot, view: TableSchema, isBuilt: boolean): Caveat["state"] {
   const { schema } = snapshot
   const chain = chainOf(schema, view)
   if (deferredIn(snapshot, view) !== null) return "deferred"
   if (view.descriptor.isFilling === true || chain.some((each) => isEmptied(snapshot, each))) return "building"
   // Without entries, a read computes from the table whatever the replicas have not counted yet.
-  if (buildState(snapshot, view) === "building" && chain.some(storesRows))
-    return isExtendedView(view, schema) ? "building" : "partial"
+  if (!isBuilt && chain.some(storesRows)) return isExtendedView(view, schema) ? "building" : "partial"
   const behind = chain.filter((each) => isCatchingUp(snapshot, each))
   if (behind.length === 0) return "built"
   return behind.every(isImmediate) && !isSynchronous(view) ? "lags" : "building"

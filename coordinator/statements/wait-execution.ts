@@ -5,7 +5,7 @@ import type { Reply } from "../../cql/request.ts"
 import type { TableSchema } from "../../data/schema/schema.ts"
 import { hasPlainEntries, isAtomicView } from "../../data/views/atomic-views.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
-import { waitWithRepair } from "./repairing-wait.ts"
+import { needsRepair, waitWithRepair } from "./repairing-wait.ts"
 import { throwAsRequestError } from "./schema-execution.ts"
 import { untilDrain } from "./until-drain.ts"
 
@@ -24,20 +24,18 @@ export async function executeWait(
     for (let view = queue.shift(); view !== undefined; view = queue.shift()) await waitFor(deps, plan, view, deadlineMs)
   }
   // In sequence, a view's repair skips the ranges that the one before it has covered.
-  const waits = Promise.all(Array.from({ length: plan.repairsBase ? 1 : CONCURRENT_VIEWS }, work))
+  const repairs = plan.views.some((view) => needsRepair(deps.metadata.current(), plan, view))
+  const waits = Promise.all(Array.from({ length: repairs ? 1 : CONCURRENT_VIEWS }, work))
   await untilDrain(deps.clock, reply.client, waits).finally(() => queue.splice(0))
   reply.void()
 }
 
-async function waitFor(
-  deps: ExecutorDeps,
-  { repairsBase, isQuorum }: ViewWaitPlan,
-  view: TableSchema,
-  deadlineMs: number,
-): Promise<void> {
+async function waitFor(deps: ExecutorDeps, plan: ViewWaitPlan, view: TableSchema, deadlineMs: number): Promise<void> {
   const { viewJobs, transactions, metadata, clock } = deps
-  if (repairsBase) await waitWithRepair(deps, view, isQuorum, deadlineMs)
-  else await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum)
+  const { isQuorum, isLocal } = plan
+  await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum, { isLocal })
+  if (needsRepair(metadata.current(), plan, viewJobs.currentVersion(view)))
+    await waitWithRepair(deps, view, plan, deadlineMs)
   await deps.bucketCloser.waitFor(viewJobs.currentVersion(view), deadlineMs, isQuorum).catch(throwAsRequestError)
   // Preparing a view for transactions needs every node, so a wait at QUORUM skips it. Views with plain entries are the
   // exception: clients of earlier releases rely on reading them in a transaction after such a wait.

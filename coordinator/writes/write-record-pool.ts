@@ -44,6 +44,7 @@ export class WriteRecordPool {
     record.consistency = consistency
     record.writeType = writeType
     record.completion = completion
+    record.scope = completion.scope
     record.isImport = completion.isImport === true
     record.isSynced = completion.isSynced === true
     record.skipsSync = completion.skipsSync === true

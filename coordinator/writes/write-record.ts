@@ -61,6 +61,7 @@ export class WriteRecord implements InFlight {
    */
   isDelivery = false
   /** See Completion.isImport. */
+  scope: Completion["scope"] = undefined
   isImport = false
   /** See Completion.isSynced. */
   isSynced = false

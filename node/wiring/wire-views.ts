@@ -64,7 +64,7 @@ export function wireViewWork(
     ...shared,
     truncationBarrier,
     store: () => local,
-    read: coordinator.read.bind(coordinator),
+    read: coordinator.readFor.bind(coordinator),
     file: fileOf("scrub"),
     rateLimiter,
     hasPendingUpdates: () => views.releaseAndCheckPending(),

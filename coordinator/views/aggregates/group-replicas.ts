@@ -16,12 +16,13 @@ import { isEachQuorum, validateForRead } from "../../cluster/consistency.ts"
 import type { Exchanges } from "../../reads/exchanges.ts"
 import type { ReadExchange, ReplicaResponse } from "../../reads/read-exchange.ts"
 import type { ReadPath } from "../../reads/read-path.ts"
-import { type ReadReplicas, chooseReplicas } from "../../reads/read-replicas.ts"
+import { type ReadReplicas, chooseReplicasOf, isStagedApart } from "../../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../../reads/replica-latency.ts"
 import { caughtUpOr } from "../../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import type { Trace } from "../../requests/trace.ts"
 import { type Answer, closestAnswers } from "./closest-answers.ts"
+import type { TableSchema } from "../../../data/schema/schema.ts"
 
 const FIRST_SPARE_WAIT_MS = 50
 /** Resolving this many differences costs less than another request to a cold spare. */
@@ -76,7 +77,7 @@ export class GroupReplicas {
     const { high, low } = command.target.kind === "partition" ? command.target.token : command.target.range.end
     const snapshot = view.snapshot()
     const owners = snapshot.placement(keyspace, high, low).read
-    const [{ answers, staleEpoch }, error] = await this.#exchange(command, this.#choose(keyspace, owners))
+    const [{ answers, staleEpoch }, error] = await this.#exchange(command, this.#choose(command.table, owners))
     if (error !== null) {
       if (staleEpoch <= snapshot.epoch || nodes !== undefined) throw error
       await caughtUpOr(deps, staleEpoch, error)
@@ -91,14 +92,14 @@ export class GroupReplicas {
     return (await this.#improve(command, format, answers, owners)).map(({ content }) => content)
   }
 
-  #choose(keyspace: string, owners: readonly NodeId[]): ReadReplicas {
+  #choose(table: TableSchema, owners: readonly NodeId[]): ReadReplicas {
     const { view, latency, nodes } = this.parts
     if (nodes !== undefined) return exactly(nodes)
     const sort = (alive: NodeId[], self: NodeId): void => {
       latency.sort(alive, self)
       alive.sort((a, b) => Number(this.#passedOver.has(a)) - Number(this.#passedOver.has(b)))
     }
-    const replicas = chooseReplicas(view, { sort }, keyspace, owners, this.consistency)
+    const replicas = chooseReplicasOf(view, { sort }, table, owners, this.consistency)
     if (replicas instanceof UnavailableError) throw replicas
     return replicas
   }
@@ -111,7 +112,9 @@ export class GroupReplicas {
     owners: readonly NodeId[],
   ): Promise<Answer<T>[]> {
     const { view } = this.parts
-    const isByDataCenter = isEachQuorum(this.consistency, view.readReplication(command.table.keyspace))
+    const isByDataCenter =
+      isEachQuorum(this.consistency, view.readReplication(command.table.keyspace)) ||
+      isStagedApart(view.snapshot(), command.table)
     const answerOf = ({ node, bytes }: ReplicaResponse): Answer<T> => {
       const content = format.decode(bytes)
       return { node, content, isCold: format.isCold(content), pool: isByDataCenter ? view.dataCenterOf(node) : "" }

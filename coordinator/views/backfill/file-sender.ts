@@ -79,7 +79,7 @@ export class FileSender {
     try {
       for (let failures = 0; await this.#findRows();) {
         const { position } = rows
-        const snapshot = this.#deps.metadata.current()
+        const snapshot = this.#deps.metadata.current().scopeOf(this.#job.view)
         const lacking = await this.#sendRun(snapshot)
         if (!this.#isWanted()) return false
         if (lacking.length === 0 && !this.#hasMoved(snapshot)) {

@@ -1,5 +1,5 @@
 // Repairs this node's dirty ranges: the base token buckets (equal slices of the ring) in which a view may differ from
-// its table (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range
+// its table (outbox/dirty-ranges.ts). It runs only while all replicas in the view's scope are up and no range
 // movement is in progress.
 //
 // 1. For buckets whose obligations were dropped, every row is sent again to its current view key. These are ordinary
@@ -12,19 +12,20 @@
 // scrub/known-gaps.ts) trigger a repair at most once a minute.
 // WAIT FOR VIEW skips both delays.
 import type { TableId, TableSchema } from "../../../data/schema/schema.ts"
-import { changedTables } from "../../../data/schema/schema-changes.ts"
+import { changedTables, memoized } from "../../../data/schema/schema-changes.ts"
 import { isImmediate } from "../../../data/views/view-maintenance.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { ScheduledTask, backoffMs } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
-import { ownersOf } from "../../cluster/range-ownership.ts"
+import { scopeOwnersOf } from "../../cluster/range-ownership.ts"
 import type { Owners } from "../outbox/dirty-ranges.ts"
 import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
 import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import type { ViewManager } from "../view-manager.ts"
-import { lackingAfter, movedBuckets } from "../state/moved-buckets.ts"
+import { lackingAbroad, lackingAfter, movedBuckets } from "../state/moved-buckets.ts"
 import { allViews, baseTableOf } from "../state/view-state.ts"
+import { ALL_BUCKETS } from "../../cluster/ring-buckets.ts"
 
 const ACTIVITY = "dirty ranges of a view"
 const POLL_MS = 5000
@@ -103,8 +104,14 @@ export class DirtyRangeRepair {
       // A node that was down only for the end of a cleanup has missed no change of owners.
       const before =
         previous === snapshot && cleanup?.epoch === since ? cleanup.ringEpoch : previous.placement(name, 0, 0).since
-      const owners = { since, before, moved: movedBuckets(previous, snapshot, name) }
-      for (const view of maintained) byView.set(view.id, { ...owners, lacking: lackingAfter(previous, snapshot, view) })
+      const movedIn = memoized((from: Snapshot) => memoized((to: Snapshot) => movedBuckets(from, to, name)))
+      for (const view of maintained) {
+        const moved = movedIn(previous.scopeOf(view))(snapshot.scopeOf(view))
+        byView.set(view.id, { since, before, moved, lacking: lackingAfter(previous, snapshot, view) })
+        const abroad = lackingAbroad(previous, snapshot, view)
+        if (abroad !== null)
+          views.dirty.suspect(view.id, ALL_BUCKETS, abroad).catch((error: unknown) => this.#failed(error))
+      }
     }
     // A failure to write the file is harmless: the next start finds the older ownership epoch in it and marks the view
     // again.
@@ -144,7 +151,7 @@ export class DirtyRangeRepair {
     const view = snapshot.schema.tableById(id)
     if (this.#unsubscribe === null || this.#task.isStopped) return null
     if (view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null) return null
-    return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
+    return scopeOwnersOf(snapshot, view).every((node) => liveness.isAlive(node)) ? view : null
   }
 
   async #work(id: TableId): Promise<boolean> {

@@ -192,7 +192,7 @@ export class JobTask {
       down === undefined ? scrubObstacle(snapshot, views) : `${nodeName(snapshot.nodes, down)} is down`
     if (this.#throttle.waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
-    const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
+    const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot.scopeOf(each), each, within))
     const names = views.map(({ name }) => name).join()
     if (this.#position.ringEpoch !== snapshot.ringEpoch || (this.#position.names ?? names) !== names) {
       this.#position = { ...beginning(snapshot.ringEpoch, steps), names }

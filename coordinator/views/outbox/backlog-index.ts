@@ -164,7 +164,9 @@ export class BacklogIndex {
     if (!isUnresolved) return missing
     const snapshot = this.#current()
     const view = snapshot.schema.tableById(viewOf(bytes))
-    return view === null ? [] : snapshot.placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write
+    return view === null
+      ? []
+      : snapshot.scopeOf(view).placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write
   }
 
   #viewOf({ bytes }: Obligation): IndexedView {

@@ -16,7 +16,7 @@ import type { TokenRange } from "../../../data/ring/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
-import { ownersOf } from "../../cluster/range-ownership.ts"
+import { scopeOwnersOf } from "../../cluster/range-ownership.ts"
 import { replicatedRanges } from "../state/range-job.ts"
 import { NotAgreedError } from "../scrub/agreed-row.ts"
 import { DirtyTokens, type SentTokens } from "./dirty-tokens.ts"
@@ -109,7 +109,7 @@ export class EntryLocator {
       range,
       skipsMasks: skipsRetractions,
     }
-    let owners = ownersOf(snapshot, view.keyspace)
+    let owners = scopeOwnersOf(snapshot, view)
     for (let step = 0; owners.length > 0; step++) {
       const payload = Buffer.from(
         JSON.stringify({ ...common, step, ...(step === 0 && listed) } satisfies LocateRequest),
@@ -153,7 +153,7 @@ export class EntryLocator {
       return (
         rangeContains(request.range, high, low) &&
         scan.dirty.has(high) &&
-        snapshot.placement(base.keyspace, high, low).read[0] === request.requester
+        snapshot.scopeOf(view).placement(base.keyspace, high, low).read[0] === request.requester
       )
     })
     return out.take()

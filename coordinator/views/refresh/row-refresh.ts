@@ -58,7 +58,7 @@ const UNSCANNED_PER_PAGE = 100
 const PAGES_PER_BATCH = 8
 
 export interface RowRefreshOptions {
-  readonly rows: AgreedRows
+  readonly rows: (view: TableSchema) => AgreedRows
   readonly locator: EntryLocator
   readonly walk: ScrubWalk
   readonly failedRows: FailedRows
@@ -193,7 +193,7 @@ export class RefreshRound {
 
   async #walkWithin(window: LocationWindow, ranges: readonly TokenRange[], params: RefreshParams): Promise<boolean> {
     const { walk, sizes } = this.#options
-    const scan = new SparseScan(ranges, (range, from) => walk.readPage(this.#base, range, from))
+    const scan = new SparseScan(ranges, (range, from) => walk.readPage(this.#base, this.#view, range, from))
     while (!scan.isDone) {
       const count = await this.#exclusively(async () => {
         const maxRows = sizes.scrubPageRows * (params.hasRateLimit() ? 1 : PAGES_PER_BATCH)
@@ -226,7 +226,7 @@ export class RefreshRound {
       await this.#exclusively(async () => {
         const rows: ReadRow[] = []
         await filterConcurrently(keys, params.concurrency, async ({ key, clustering }) => {
-          const row = await this.#options.rows.merged(this.#base, Buffer.from(key), Buffer.from(clustering))
+          const row = await this.#options.rows(this.#view).merged(this.#base, Buffer.from(key), Buffer.from(clustering))
           rows.push({ key, clustering, row })
           return true
         })
@@ -295,7 +295,7 @@ export class RefreshRound {
     const view = this.#view
     return located.flatMap((viewKey) => {
       const found = row === null ? nothingAt(view, viewKey) : projectedAt(this.#base, view, row, viewKey)
-      return entryVisible(view, found.entry, viewKey, this.#options.rows.nowSeconds) ? [] : [found]
+      return entryVisible(view, found.entry, viewKey, this.#options.rows(view).nowSeconds) ? [] : [found]
     })
   }
 

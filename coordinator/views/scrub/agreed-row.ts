@@ -23,8 +23,9 @@ import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages
 const SYNC_TIMEOUT_MS = 10_000
 const NOTHING = Buffer.alloc(0)
 
-/** A distributed read, with the signature of `Coordinator.read`. */
+/** See `NodeCoordinator.readFor`. */
 export type CoordinatedRead = (
+  view: TableSchema,
   command: ReadCommand,
   consistency: Consistency,
   sink: RowSink,
@@ -46,11 +47,14 @@ export class NotAgreedError extends Error {
   override name = "NotAgreedError"
 }
 
+/** The base rows of one view, on the replicas in the view's scope. */
 export class AgreedRows {
   readonly #options: AgreedRowsOptions
+  readonly #view: TableSchema
 
-  constructor(options: AgreedRowsOptions) {
+  constructor(options: AgreedRowsOptions, view: TableSchema) {
     this.#options = options
+    this.#view = view
   }
 
   /**
@@ -81,7 +85,7 @@ export class AgreedRows {
     const repairing: TableSchema =
       table.options.readRepair === "NONE" ? { ...table, options: { ...table.options, readRepair: "BLOCKING" } } : table
     return new Promise((resolve, reject) => {
-      this.#options.read({ ...command, table: repairing }, level, sink, {
+      this.#options.read(this.#view, { ...command, table: repairing }, level, sink, {
         done: (error: RequestError | null) => (error === null ? resolve() : reject(error)),
       })
     })
@@ -98,6 +102,7 @@ export class AgreedRows {
     const answers = await Promise.all(
       metadata
         .current()
+        .scopeOf(this.#view)
         .placement(base.keyspace, high, low)
         .write.map((node) => messages.ask(node, SCRUB_REQUEST.sync, NOTHING, SYNC_TIMEOUT_MS)),
     )

@@ -8,7 +8,7 @@ import type { TableSchema } from "../../../data/schema/schema.ts"
 import { reportIfBug } from "../../../runtime/bugs.ts"
 import type { NodeId } from "../../../runtime/network.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { ownersOf } from "../../cluster/range-ownership.ts"
+import { scopeOwnersOf } from "../../cluster/range-ownership.ts"
 import { bucketsText } from "../../cluster/ring-buckets.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { NotAgreedError } from "./agreed-row.ts"
@@ -38,9 +38,9 @@ interface Run {
   wantedMs: number
 }
 
-/** Returns the node that coordinates the comparisons of the keyspace's views. */
-export function coordinatorOf(snapshot: Snapshot, keyspace: string): NodeId {
-  return minOf(ownersOf(snapshot, keyspace))
+/** Returns the node that coordinates the comparisons of the view. */
+export function coordinatorOf(snapshot: Snapshot, view: TableSchema): NodeId {
+  return minOf(scopeOwnersOf(snapshot, view))
 }
 
 export class DigestCoordinator {
@@ -109,11 +109,11 @@ export class DigestCoordinator {
     return { spec, wantedMs: clock.monotonicMs() }
   }
 
-  async #drive(run: Run, { keyspace }: TableSchema, shouldContinue: () => boolean): Promise<void> {
+  async #drive(run: Run, view: TableSchema, shouldContinue: () => boolean): Promise<void> {
     const { spec } = run
     const { id } = spec
     const { clock, metadata } = this.#deps
-    const owners = ownersOf(metadata.current(), keyspace)
+    const owners = scopeOwnersOf(metadata.current(), view)
     const tasks = new Map<NodeId, string>()
     const leaves = new LeafSet(spec.depth)
     // Nodes that have finished a step are asked again, so that they keep their tasks while others are still working.

@@ -45,7 +45,7 @@ export class DigestTask {
   /** REQUIRES: the view and its owners are as they were at the spec's epoch. */
   constructor(spec: ComparisonSpec, view: TableSchema, deps: DigestDeps) {
     const { self, metadata, entries } = deps
-    const snapshot = metadata.current()
+    const snapshot = metadata.current().scopeOf(view)
     const base = entries.baseOf(view)
     this.#spec = spec
     this.#deps = deps

@@ -68,7 +68,7 @@ export interface CheckResult {
 
 export interface EntryScrubOptions {
   readonly store: () => LocalStore
-  readonly rows: AgreedRows
+  readonly rows: (view: TableSchema) => AgreedRows
   readonly metadata: ClusterMetadata
   readonly truncationBarrier: TruncationBarrier
   readonly clock: Clock
@@ -114,7 +114,9 @@ export class EntryScrub {
     const base = this.baseOf(scrubbed)
     const { rows, metadata } = this.#options
     let before =
-      rows.nowSeconds - Math.min(base.options.gcGraceSeconds, scrubbed.options.gcGraceSeconds) + PURGE_SLACK_SECONDS
+      rows(scrubbed).nowSeconds -
+      Math.min(base.options.gcGraceSeconds, scrubbed.options.gcGraceSeconds) +
+      PURGE_SLACK_SECONDS
     // A non-immediate view, which only refreshes update, will be read as of the start of its refresh, so data that was
     // live then still counts.
     for (const { view, refresh } of metadata.current().viewJobs.jobs) {
@@ -212,7 +214,7 @@ export class EntryScrub {
       const base = this.baseOf(view)
       const { key, clustering } = baseKeyOf(base, entryKey)
       const entry = await this.readEntry(entryKey)
-      const row = await rows.merged(base, key, clustering)
+      const row = await rows(view).merged(base, key, clustering)
       const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(entryKey))
       if (first === undefined) first = wanted
       const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(view))
@@ -288,7 +290,7 @@ export class EntryScrub {
     // A non-immediate view does not need a row that all base replicas agree on. Its outdated entries are removed by the
     // next refresh, so it does not matter whether any base replica ever held this exact row. Using the merged row also
     // lets constantly changing rows be refreshed.
-    const { rows } = this.#options
+    const rows = this.#options.rows(entryKey.view)
     const row = await (isImmediate(entryKey.view)
       ? rows.agreed(base, key, clustering)
       : rows.merged(base, key, clustering))

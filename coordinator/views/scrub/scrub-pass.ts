@@ -12,9 +12,10 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
 import { RangeJob, type RangeJobOptions, primaryRanges, replicatedRanges } from "../state/range-job.ts"
 import type { ScrubCounts, ScrubWalk, WalkParams } from "./scrub-walk.ts"
+import { buildersOf } from "../../cluster/build-status.ts"
 
 /**
- * The position of a pass: the index of the walk (one per view, then the base table) and the token reached. Serialized
+ * The position of a pass: the index of the walk (one per view, then the base table for each scope of views) and the token reached. Serialized
  * as JSON; property names are part of the format.
  */
 export interface PassPosition {
@@ -40,12 +41,13 @@ export interface PassParams
 /** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
 export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[]): string | null {
   if (snapshot.move !== null) return "ranges are moving between nodes"
-  for (const { id, keyspace, name, view, descriptor } of views) {
+  for (const table of views) {
+    const { id, keyspace, name, view, descriptor } = table
     if (snapshot.replication(keyspace).readers !== null) return `the replication of ${keyspace} is being changed`
     // A filled table has no build.
     if (view === null && descriptor.stage === undefined) continue
     const builds = snapshot.viewBuilds.get(id)
-    if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS"))
+    if (buildersOf(snapshot.scopeOf(table), keyspace).some(({ node }) => builds?.get(node) !== "SUCCESS"))
       return `${shownFullName({ keyspace, name })} is being built`
   }
   return null
@@ -63,9 +65,10 @@ export function runScrubPass(
 ): Promise<boolean> {
   const { self, walk, counts, from, differences, yieldToClients, within = ALL_BUCKETS } = params
   assert(scrubObstacle(snapshot, views) === null, "no pass begins while differences are expected")
+  const scopes = [...Map.groupBy(views, (view) => snapshot.scopeOf(view))]
   const ranges = [
     ...views.map(({ keyspace }) => replicatedRanges(snapshot, keyspace, self)),
-    primaryRanges(snapshot, base.keyspace, self, within),
+    ...scopes.map(([scope]) => primaryRanges(scope, base.keyspace, self, within)),
   ].flatMap((ofWalk, number) => ofWalk.map((range) => ({ ...range, number })))
   const left = ranges.flatMap(({ number, end }, index) =>
     from === null || (number - from.walk || compareTokens(end, from.token)) >= 0 ? [index] : [],
@@ -80,6 +83,7 @@ export function runScrubPass(
   const walkParams = { shouldRepair: true, counts, within, differences, yieldToClients, onPageDone: job.pageDone }
   return job.run(({ number }, rest) => {
     const view = views[number]
-    return view === undefined ? walk.fromBase(base, views, rest, walkParams) : walk.fromView(view, rest, walkParams)
+    if (view !== undefined) return walk.fromView(view, rest, walkParams)
+    return walk.fromBase(base, scopes[number - views.length]?.[1] ?? [], rest, walkParams)
   })
 }

@@ -112,7 +112,7 @@ export interface ScrubWalkOptions {
   readonly self: number
   readonly store: () => LocalStore
   readonly current: () => Snapshot
-  readonly rows: AgreedRows
+  readonly rows: (view: TableSchema) => AgreedRows
   readonly entries: EntryScrub
   readonly messages: ScrubMessages
   readonly sizes: Pick<InternalSizes, "scrubDigestRows" | "scrubPageRows" | "scrubPageBytes">
@@ -221,11 +221,12 @@ export class ScrubWalk {
         await params.yieldToClients?.()
         if (page.retractions.has(found)) {
           // It is wrong only if it is newer than the row on every replica, which one replica can disprove.
-          if (ofOneReplica === undefined) ofOneReplica = await rows.merged(base, key, clustering, CONSISTENCY.one)
+          if (ofOneReplica === undefined)
+            ofOneReplica = await rows(found.view).merged(base, key, clustering, CONSISTENCY.one)
           const wanted = ofOneReplica === null ? null : projectEntry(base, found.view, ofOneReplica, viewKeyOf(found))
           if (wanted !== null && isCoveredBy(found.view, found.entry, wanted)) continue
         }
-        if (row === undefined) row = await rows.merged(base, key, clustering)
+        if (row === undefined) row = await rows(found.view).merged(base, key, clustering)
         if (this.#isSuspect(base, row, found, params)) suspects.push(found)
       }
       return true
@@ -278,7 +279,7 @@ export class ScrubWalk {
         return !isCertain
       })
       if (open.length === 0 || pauseMs === undefined) return
-      isDelivered = !params.shouldRepair && (await this.#isAllDelivered())
+      isDelivered = !params.shouldRepair && (await this.#isAllDelivered((open[0] as FoundEntry).view))
       if (!isDelivered || recheck > 0) await sleep(pauseMs)
     }
   }
@@ -300,10 +301,10 @@ export class ScrubWalk {
     this.#found.set(view.id, { ...found, [mismatch]: found[mismatch] + 1 })
   }
 
-  async #isAllDelivered(): Promise<boolean> {
+  async #isAllDelivered(view: TableSchema): Promise<boolean> {
     const { messages, current } = this.#options
     const answers = await Promise.all(
-      [...current().nodes.keys()].map((node) =>
+      [...current().scopeOf(view).nodes.keys()].map((node) =>
         messages.ask(node, SCRUB_REQUEST.hasPending, Buffer.alloc(0), HAS_PENDING_TIMEOUT_MS),
       ),
     )
@@ -312,7 +313,7 @@ export class ScrubWalk {
 
   /**
    * Checks that the view replicas have the entries for the base rows in the range. Resolves with false if `onPageDone`
-   * stopped the walk. Rejects with a RequestError if a base replica does not respond.
+   * stopped the walk. Rejects with a RequestError if a base replica does not respond. REQUIRES: the views have one scope.
    */
   async fromBase(
     base: TableSchema,
@@ -334,7 +335,7 @@ export class ScrubWalk {
     params: WalkParams,
   ): Promise<boolean> {
     for (let from: ReadPosition | null = null; ;) {
-      const page: BasePage = await this.readPage(base, range, from)
+      const page: BasePage = await this.readPage(base, views[0] as TableSchema, range, from)
       from = page.end
       await this.#askOwners(base, views, page.rows, params)
       if (!(await params.onPageDone(from?.token ?? range.end, page.rows.length))) return false
@@ -342,12 +343,15 @@ export class ScrubWalk {
     }
   }
 
-  /** Reads the next page of base rows at ALL. Rejects with a RequestError if a replica does not respond. */
-  async readPage(base: TableSchema, range: TokenRange, from: ReadPosition | null): Promise<BasePage> {
-    const {
-      rows,
-      sizes: { scrubPageRows: limit, scrubPageBytes: pageBytes },
-    } = this.#options
+  /** Reads the next page of base rows at ALL, in the view's scope. Rejects with a RequestError. */
+  async readPage(
+    base: TableSchema,
+    view: TableSchema,
+    range: TokenRange,
+    from: ReadPosition | null,
+  ): Promise<BasePage> {
+    const rows = this.#options.rows(view)
+    const { scrubPageRows: limit, scrubPageBytes: pageBytes } = this.#options.sizes
     const found: KeyedRow[] = []
     const options = { table: base, nowSeconds: rows.nowSeconds, range, limit, pageBytes }
     const page = new ScanPage(options, from, new KeyedRowSink(base, (row) => found.push(row)))
@@ -389,7 +393,7 @@ export class ScrubWalk {
   countMatching(entries: readonly EntryKey[], counts: ScrubCounts): void {
     for (const { view, key } of entries) {
       const { high, low } = tokenOf(key)
-      counts.checked += this.#options.current().placement(view.keyspace, high, low).read.length
+      counts.checked += this.#options.current().scopeOf(view).placement(view.keyspace, high, low).read.length
     }
   }
 
@@ -413,7 +417,7 @@ export class ScrubWalk {
     const byOwner = new Map<number, Buffer[]>()
     for (const found of batch) {
       const { high, low } = tokenOf(found.key)
-      for (const owner of snapshot.placement(found.view.keyspace, high, low).read) {
+      for (const owner of snapshot.scopeOf(found.view).placement(found.view.keyspace, high, low).read) {
         const entries = byOwner.get(owner) ?? []
         entries.push(found.mutation)
         byOwner.set(owner, entries)

@@ -113,7 +113,7 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
-  readonly rows: AgreedRows
+  readonly rows: (view: TableSchema) => AgreedRows
   readonly #records: Checkpoints<ScrubRecord>
   /**
    * By base table, the value of `#changes` at the start of the last pass that ran uninterrupted and compared every
@@ -130,7 +130,7 @@ export class Scrubber {
   constructor(options: ScrubberOptions) {
     this.#options = options
     const { self, metadata, clock, messages, store, truncationBarrier, sizes = DEFAULT_SIZES } = options
-    const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
+    const rows = (view: TableSchema): AgreedRows => new AgreedRows(options, view)
     this.rows = rows
     const foundAhead = (place: EntryKey): void => this.#markDirty(place)
     this.entries = new EntryScrub({ store, rows, metadata, truncationBarrier, clock, foundAhead })

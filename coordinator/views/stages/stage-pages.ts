@@ -72,6 +72,7 @@ export class StagePages {
   /** The latest second as of which inputs were read. */
   latestSeconds = 0
   readonly #deps: StageDeps
+  /** The scope of the result. */
   readonly #cluster: ClusterView
   readonly #claims: StageClaims
   readonly #expiries: ChangeTracker
@@ -91,7 +92,7 @@ export class StagePages {
     this.fill = fill
     this.#coversPending = coversPending
     this.#deps = deps
-    this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
+    this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness).within((all) => all.scopeOf(result))
     this.#claims = claims
     this.result = result
     this.#expiries = expiries
@@ -240,7 +241,8 @@ export class StagePages {
     const write = (level: Consistency): Promise<void> =>
       new Promise((resolve, reject) => {
         const done = (error: Error | null): void => (error === null ? resolve() : reject(error))
-        coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", { done, isBackground: true }, epoch)
+        const completion = { done, isBackground: true, scope: this.#cluster }
+        coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", completion, epoch)
       })
     return async () => {
       // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
@@ -268,7 +270,7 @@ export class StagePages {
   }
 
   placementAt({ high, low }: Token): Placement {
-    return this.#deps.metadata.current().placement(this.result.keyspace, high, low)
+    return this.#cluster.snapshot().placement(this.result.keyspace, high, low)
   }
 
   /** `yields` tells whether to give way to an update with a lower timestamp. */

@@ -8,7 +8,7 @@ import { maxOf } from "../../../data/support/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema/schema.ts"
 import { FULL_RANGE, commonRange, compareTokens } from "../../../data/ring/token.ts"
 import type { TokenRange } from "../../../data/ring/topology.ts"
-import { buildStatus } from "../../cluster/build-status.ts"
+import { buildStatus, buildersOf } from "../../cluster/build-status.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching, partsWithin } from "../../cluster/ring-buckets.ts"
 import { chainOf } from "../../cluster/view-chain.ts"
 import { jobId } from "../../cluster/view-jobs.ts"
@@ -331,12 +331,9 @@ export class Stage implements StageParts {
 
   #isBuilt(table: TableSchema): boolean {
     const snapshot = this.deps.metadata.current()
-    return [...snapshot.nodes.values()].every(
-      ({ node, state, tokens }) =>
-        state === "joining" ||
-        tokens.length === 0 ||
-        !isLive(this.deps, node) ||
-        buildStatus(snapshot, table, node) === "SUCCESS",
+    return buildersOf(snapshot.scopeOf(table), table.keyspace).every(
+      ({ node, state }) =>
+        state === "joining" || !isLive(this.deps, node) || buildStatus(snapshot, table, node) === "SUCCESS",
     )
   }
 

@@ -1,6 +1,9 @@
 import { Buffer, type MaybePromise } from "../../../runtime/pure.ts"
-import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { ScrubMessages, ScrubRequestKind } from "../../requests/scrub-messages.ts"
+import { memoized } from "../../../data/schema/schema-changes.ts"
+import type { SchemaDescriptor } from "../../../data/schema/schema.ts"
+import { maxOf } from "../../../data/support/arrays.ts"
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -40,18 +43,43 @@ export class Broadcast<TRequest, TResponse> {
     return this.#ask(node, asked, () => true)
   }
 
-  /** Also resolves with null unless the node has responded under the range ownership that this node knows. */
+  /**
+   * Also resolves with null unless the node has responded under the range ownership that this node knows. A node that is
+   * ahead counts only if its response has a `changeEpoch` that this node has reached.
+   */
   askInSameRing(node: number, asked: TRequest): Promise<TResponse | null> {
     const { metadata } = this.#deps
-    return this.#ask(node, asked, (epoch) => metadata.current().ringEpoch <= epoch && epoch <= metadata.current().epoch)
+    return this.#ask(node, asked, (epoch, response) => {
+      const { changeEpoch = epoch } = response as { readonly changeEpoch?: number }
+      return metadata.current().ringEpoch <= epoch && changeEpoch <= metadata.current().epoch
+    })
   }
 
-  async #ask(node: number, asked: TRequest, isValidAt: (epoch: number) => boolean): Promise<TResponse | null> {
+  async #ask(
+    node: number,
+    asked: TRequest,
+    isValidAt: (epoch: number, response: TResponse) => boolean,
+  ): Promise<TResponse | null> {
     const { self, liveness, messages } = this.#deps
     if (node !== self && !liveness.isAlive(node)) return null
     const answer = await messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS, {
       hasFixedDeadline: true,
     })
-    return answer !== null && isValidAt(answer.epoch) ? (JSON.parse(answer.payload.toString()) as TResponse) : null
+    if (answer === null) return null
+    const response = JSON.parse(answer.payload.toString()) as TResponse
+    return isValidAt(answer.epoch, response) ? response : null
   }
 }
+
+/** Adds the epoch of the last change of the ring, the schema or a table's rows. An election, for one, changes none of them. */
+export function withChangeEpoch<T extends object>(response: T, snapshot: Snapshot): T {
+  const { ringEpoch, schemaEpoch, schemaDescriptor } = snapshot
+  return { ...response, changeEpoch: Math.max(ringEpoch, schemaEpoch, lastTruncationIn(schemaDescriptor)) }
+}
+
+const lastTruncationIn = memoized(({ keyspaces }: SchemaDescriptor) =>
+  maxOf(
+    keyspaces.flatMap(({ tables }) => tables.map(({ truncationEpoch }) => truncationEpoch)),
+    0,
+  ),
+)

@@ -5,7 +5,8 @@ import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-b
 import type { TableSchema } from "../../../data/schema/schema.ts"
 import { isLost, subjectsOf } from "../../cluster/moves.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { buildState } from "./view-state.ts"
+import { baseTableOf, buildState } from "./view-state.ts"
+import { isDerivedApart } from "../../cluster/home.ts"
 
 /**
  * Returns the buckets in which the keyspace's replicas for reads or for writes have changed. If there are epochs between
@@ -31,6 +32,17 @@ export function movedBuckets(previous: Snapshot, next: Snapshot, keyspace: strin
 }
 
 /**
+ * If the centres have just ceased to derive the view apart, returns the view replicas in the other centres, and otherwise
+ * null. They lack the updates of this centre's earlier writes, and waits no longer repair the table first.
+ */
+export function lackingAbroad(previous: Snapshot, next: Snapshot, view: TableSchema): readonly number[] | null {
+  if (!isDerivedApart(previous, view) || isDerivedApart(next, view)) return null
+  // A stage's results are current in every centre that has their inputs.
+  if (baseTableOf(next, view)?.descriptor.stage !== undefined) return null
+  return ownersOf(next, view.keyspace).filter((node) => !next.home.nodes.has(node))
+}
+
+/**
  * Returns the replicas that the changes may have left without acknowledged writes, or null if any may be
  * (waits/handover.ts). A node may miss a whole movement, but a quorum of every range sees its switch step.
  */
@@ -43,6 +55,8 @@ export function lackingAfter(previous: Snapshot, next: Snapshot, view: TableSche
   // No obligation covers the rows that a build has yet to reach.
   if (move?.since !== before?.since && buildState(previous, view) !== "built") return null
   if (move?.step !== "clean" || (move.isAborted === true && before?.step !== "switch")) return []
+  // The only replica of a centre has streamed base rows from the others, and its centre's view may never have had those.
+  if (next.scopeOf(view) !== next && next.home.replication(view.keyspace).factor === 1) return null
   return move.handovers?.find(({ views }) => views.includes(view.id))?.lacking ?? null
 }
 

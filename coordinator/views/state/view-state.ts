@@ -2,7 +2,7 @@
 import type { Epoch, TableId, TableSchema } from "../../../data/schema/schema.ts"
 import { collectFromTables } from "../../../data/schema/schema-changes.ts"
 import { isImmediate, isRefreshed, maintenanceOf } from "../../../data/views/view-maintenance.ts"
-import { buildStatus } from "../../cluster/build-status.ts"
+import { buildStatus, buildersOf } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { hiddenPartIds } from "../../../data/views/view-parts.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
@@ -49,19 +49,20 @@ export function deferredIn({ schema }: Snapshot, table: TableSchema): TableSchem
 }
 
 /**
- * Returns the view's cluster-wide build state. Nodes that are joining or have no tokens are ignored, because they serve
- * no reads.
+ * Returns the view's build state in the cluster or scope of `snapshot`. Nodes that are joining are ignored, because they
+ * serve no reads.
  */
-export function buildState(
-  { schema, nodes, viewBuilds }: Snapshot,
-  view: TableSchema,
-): "deferred" | "building" | "built" {
+export function buildState(snapshot: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
-  const isBuiltOn = (node: number): boolean => buildStatus({ schema, viewBuilds }, view, node) === "SUCCESS"
-  const isBuilt = [...nodes.values()].every(
-    ({ node, state, tokens }) => state === "joining" || tokens.length === 0 || isBuiltOn(node),
+  const isBuilt = buildersOf(snapshot, view.keyspace).every(
+    ({ node, state }) => state === "joining" || buildStatus(snapshot, view, node) === "SUCCESS",
   )
   return isBuilt ? "built" : "building"
+}
+
+/** Whether the view's chain is built wherever a read at a local level may go. */
+export function isBuiltAtHome(snapshot: Snapshot, view: TableSchema): boolean {
+  return storedChain(snapshot, view).every((each) => buildState(snapshot.scopeOf(each), each) === "built")
 }
 
 /**

@@ -17,6 +17,7 @@ import type { Step } from "./step.ts"
 import { deferredError, droppedError } from "./wait-errors.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { assert } from "../../../runtime/pure.ts"
+import { isDerivedApart } from "../../cluster/home.ts"
 
 /**
  * The fastest nodes in one step may be stuck in the next. If a step takes this long without some live nodes, the wait
@@ -40,6 +41,8 @@ export class ChainWait {
   readonly #view: TableSchema
   readonly #level: Consistency
   readonly #linksOf: (view: TableSchema) => Link[]
+  /** The nodes that cannot be members. */
+  readonly #excluded: readonly number[]
 
   constructor(
     clock: Clock,
@@ -47,7 +50,9 @@ export class ChainWait {
     view: TableSchema,
     level: Consistency,
     linksOf: (view: TableSchema) => Link[],
+    excluded: readonly number[] = [],
   ) {
+    this.#excluded = excluded
     this.#clock = clock
     this.#cluster = cluster
     this.#view = view
@@ -69,8 +74,10 @@ export class ChainWait {
     const before = cluster.snapshot()
     const view = this.#currentView()
     const links = this.#linksOf(view)
-    const nodes = ownersOf(before, this.#view.keyspace)
-    const suffice = levelTest(cluster, view.keyspace, level)
+    const nodes = ownersOf(before, view.keyspace).filter(
+      (node) => cluster.counts(node, level) && !this.#excluded.includes(node),
+    )
+    const suffice = viewTest(cluster, view, level)
     const isCurrent = (): boolean =>
       isWanted() &&
       (cluster.snapshot() === before || basisOf(cluster.snapshot(), this.#currentView()) === basisOf(before, view))
@@ -124,6 +131,30 @@ export class ChainWait {
     const deferred = deferredIn(snapshot, view)
     if (deferred !== null) throw deferredError(deferred)
     return view
+  }
+}
+
+/**
+ * Like `levelTest`, for a wait for this view. If each centre derives the view on its own, a centre's nodes count only if they
+ * include a replica of every range that the centre has. Its view could otherwise lack that range's rows.
+ */
+export function viewTest(
+  cluster: ClusterView,
+  view: TableSchema,
+  level: Consistency,
+): (nodes: ReadonlySet<number>) => boolean {
+  const snapshot = cluster.snapshot()
+  const meetsLevel = levelTest(cluster, view.keyspace, level)
+  if (level !== CONSISTENCY.quorum || !isDerivedApart(snapshot, view)) return meetsLevel
+  const placements = new Set(snapshot.ranges(view.keyspace).map(({ placement }) => placement))
+  const groups = [...placements]
+    .flatMap(({ read, next }) => [read, next])
+    .flatMap((owners) => [...Map.groupBy(owners, (node) => cluster.dataCenterOf(node))])
+  return (nodes) => {
+    const lacking = new Set(
+      groups.flatMap(([centre, owners]) => (owners.some((node) => nodes.has(node)) ? [] : centre)),
+    )
+    return meetsLevel(new Set([...nodes].filter((node) => !lacking.has(cluster.dataCenterOf(node)))))
   }
 }
 

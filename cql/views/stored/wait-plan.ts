@@ -17,20 +17,23 @@ const WAIT_TIMEOUT_MS = 60_000
 export function compileViewWait(statement: ViewWaitStatement, context: CompileContext): ViewWaitPlan {
   const { limits, repairsBase } = statement
   const level = limits.consistency?.toUpperCase() ?? "ALL"
-  const isQuorum = level === "QUORUM"
+  const isLocal = level === "LOCAL_QUORUM"
+  const isQuorum = isLocal || level === "QUORUM"
   const isRefreshed = (view: TableSchema): boolean => guaranteeOf(view, context.schema) === "refreshed"
   const views =
     statement.views?.map((name) => findView(name, context)) ??
     filledViews(statement, context).filter((view) => !((isQuorum || repairsBase) && isRefreshed(view)))
   const timeoutMs = timeoutOf(limits.timeout, WAIT_TIMEOUT_MS)
   if (level !== "ALL" && !isQuorum)
-    throw new InvalidRequestError(`WAIT FOR VIEW supports the consistency levels QUORUM and ALL, not ${level}`)
+    throw new InvalidRequestError(
+      `WAIT FOR VIEW supports the consistency levels LOCAL_QUORUM, QUORUM and ALL, not ${level}`,
+    )
   const refreshed = repairsBase ? views.find(isRefreshed) : undefined
   if (refreshed !== undefined)
     throw new InvalidRequestError(
       `Cannot wait WITH REPAIR for ${refreshed.keyspace}.${refreshed.name}: writes reach it only through REFRESH MATERIALIZED VIEW`,
     )
-  return { kind: "viewWait", views: [...new Set(views)], isQuorum, repairsBase, timeoutMs }
+  return { kind: "viewWait", views: [...new Set(views)], isQuorum, isLocal, repairsBase, timeoutMs }
 }
 
 /** Returns the keyspace's views, except those that await a first REFRESH or are about to be dropped. */
