@@ -17,8 +17,8 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
     test: ["cluster-tests/membership/data-centres.slow.test.ts", "joins after a removal"],
     symptom: LOST,
     file: "coordinator/moves/copy-sources.ts",
-    right: "readReplication(snapshot, keyspace), ordered), losingRange)",
-    wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), losingRange)",
+    right: "readReplication(snapshot, keyspace), ordered)",
+    wrong: "{ dataCenters: new Map(), factor: read.length }, ordered)",
   },
   {
     name: "displaced-spreading",

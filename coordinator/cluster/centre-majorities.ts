@@ -4,7 +4,8 @@
 // majority of its own centre (node/metadata/home-poll.ts) therefore learns of every such change.
 //
 // INVARIANT: two majorities of a centre share a node, even if they were counted at different epochs. Only nodes with tokens
-// count, because those change only through a move (moves.ts), whose start every member applies before the move can end.
+// count, because those change only through a move (moves.ts). A move may end without the nodes of other centres, but
+// every owner in a centre that it changes applies its start first.
 // During a move, a majority needs most of the present owners and most of the future ones.
 import type { NodeDescriptor } from "../../data/ring/topology.ts"
 import type { Epoch } from "../../data/schema/schema.ts"

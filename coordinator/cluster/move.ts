@@ -16,6 +16,9 @@ import type { ReplicationOptions } from "./replication.ts"
  */
 export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication" | "tokens"
 
+/** Earlier releases begin a move without `Move.centres`, and their entries must keep that result. */
+export const CENTRES_FROM_RELEASE = 14
+
 /** The state of the range movement in progress. */
 export interface Move {
   /**
@@ -30,6 +33,11 @@ export interface Move {
   readonly replaced: number
   /** In a joint move, the other nodes that do the same as `node`. Use `subjectsOf` to get all of them. */
   readonly companions?: readonly number[]
+  /**
+   * The data centres whose nodes change, including those of a cleanup that this move has taken over. If it is absent, the
+   * move may concern any (moves/uninvolved-nodes.ts).
+   */
+  readonly centres?: readonly string[]
   readonly step: "copy" | "switch" | "revert" | "clean"
   /** Set at the start of the copy step until the new nodes are up. The ring has no future owners meanwhile. */
   readonly awaitsJoiners?: true

@@ -10,7 +10,7 @@ import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import type { Epoch, KeyspaceSchema, SchemaDescriptor } from "../../data/schema/schema.ts"
 import { ownValue } from "../../data/support/own-value.ts"
 import { assert } from "../../runtime/pure.ts"
-import type { Ownership } from "./move.ts"
+import { CENTRES_FROM_RELEASE, type Ownership } from "./move.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 
 /** Serialized as JSON in the metadata state; property names are part of the format. */
@@ -101,7 +101,10 @@ export function replicationIn(state: State, { name, replication }: KeyspaceSchem
   if (options === undefined) return altered
   const former = { ...parseReplication(options, since), isSpread: isSpread && name !== state.spreadingKeyspace }
   // In the switch step, reads use the new options, and the old ones only determine the additional write replicas.
-  return state.move?.step === "switch" ? { ...former, readers: altered } : { ...altered, readers: former }
+  if (state.move?.step === "switch") return { ...former, readers: altered }
+  const mergesCentres =
+    former.dataCenters.size > 1 && altered.kind === "simple" && (state.release ?? 0) >= CENTRES_FROM_RELEASE
+  return { ...altered, readers: former, ...(mergesCentres && { mergesCentres }) }
 }
 
 function formerOptions({ readReplications = {} }: State, keyspace: string): ReplicationOptions | undefined {

@@ -22,6 +22,11 @@ export interface Replication {
    * (moves.ts), the two are swapped.
    */
   readonly readers: Replication | null
+  /**
+   * Set while data is streamed for a change from several data centres to SimpleStrategy. A write may be in only one centre
+   * (docs/internals/movements-in-centres.md), where later moves would no longer look for it.
+   */
+  readonly mergesCentres?: boolean
 }
 
 export const LOCAL_REPLICATION: Replication = {

@@ -16,8 +16,8 @@ import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { ClusterDamage, type DamageChange, type DamageState, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import { withPlacedMachines } from "./machines.ts"
-import type { Move, MoveChange, Ownership } from "./move.ts"
-import { applyMove, atCopyStart, checkNoLostNodes, ringMembers } from "./moves.ts"
+import { CENTRES_FROM_RELEASE, type Move, type MoveChange, type Ownership } from "./move.ts"
+import { applyMove, atCopyStart, checkNoLostNodes, ringMembers, withCentres } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Protection, UNPROTECTED, protectionAfter } from "./protection.ts"
 import { RELEASE } from "./release.ts"
@@ -260,6 +260,9 @@ function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch)
   const reverted = isUndone ? revertedReplications(state, epoch) : null
   const restored = reverted && { ...reverted, schemaEpoch: epoch }
   const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
+  const isStart = change.kind === "beginMove" || change.kind === "beginJointMove"
+  if (isStart && next.move !== null && (state.release ?? 0) >= CENTRES_FROM_RELEASE)
+    next.move = withCentres(next.move, next.nodes, state.move)
   const members = next.nodes.map(({ node }) => node)
   const endsCleanup = state.move?.step === "clean" && state.move.handovers !== undefined && next.move === null
   const cleanup = endsCleanup ? { cleanup: { epoch, ringEpoch: state.ringEpoch } } : {}

@@ -3,17 +3,20 @@
 // - For a move: enough owners to intersect every quorum of the configured replication factor, overall and in each data
 //   centre, however few owners are left. Every live owner that is losing the range is included, so that data that only
 //   it has is not lost.
+//   If those are down, it can do without the data centres that it does not involve (`requiredGroups`).
 // - For a rebuild: all other live owners, and at least as many as for a move.
 //
 // A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an
 // operator can declare it lost. An owner that is incomplete in the range counts as down (ownership-copy.ts).
 import type { Placement, Token } from "../../data/ring/topology.ts"
+import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { outsideQuorum } from "../cluster/consistency.ts"
 import { isLost } from "../cluster/moves.ts"
 import { type Replication, factorOf } from "../cluster/replication.ts"
 import type { TableSchema } from "../../data/schema/schema.ts"
+import { excusedNodes, uninvolvedNodes } from "./uninvolved-nodes.ts"
 
 /** The sources of one range. If both lists are empty, the range has no owner left. */
 export interface Sources {
@@ -48,7 +51,10 @@ export function sourcesOfMove(
   const losingRange = remaining.filter((node) => liveness.isAlive(node) && !next.includes(node))
   const preferred = [...losingRange, ...remaining.filter((node) => next.includes(node))]
   const ordered = [...preferred, ...remaining.filter((node) => !preferred.includes(node))]
-  return choose(liveness, quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered), losingRange)
+  const groups = quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered)
+  const sources = choose(liveness, groups, losingRange)
+  if (sources.awaited.length === 0) return sources
+  return choose(liveness, requiredGroups(snapshot, liveness, keyspace, groups), losingRange)
 }
 
 /** The sources for `nodetool rebuild`. If `dataCenter` is null, they may be in any data centre. */
@@ -89,6 +95,30 @@ function quorumGroups({ nodes }: Snapshot, replication: Replication, owners: rea
     factor,
   }))
   return [...local, { owners, factor: replication.factor }]
+}
+
+/**
+ * Reduces the `quorumGroups` to what a move cannot do without (docs/internals/movements-in-centres.md). An uninvolved data
+ * centre keeps its replicas, and so needs no group of its own.
+ */
+function requiredGroups(
+  snapshot: Snapshot,
+  liveness: Pick<Liveness, "isAlive">,
+  keyspace: string,
+  groups: readonly QuorumGroup[],
+): QuorumGroup[] {
+  const [uninvolved, excused] = [uninvolvedNodes(snapshot), excusedNodes(snapshot, liveness)]
+  const [local, all] = [groups.slice(0, -1), groups.at(-1) as QuorumGroup]
+  // With one replica gone, the only quorum that avoids all other owners is that replica and this whole centre. The centre has
+  // half of the replicas, and so intersects every later quorum. With two of them, it also survives the replacement of one.
+  const isHalf = ({ owners, factor }: QuorumGroup): boolean =>
+    factor > 1 && 2 * factor === all.factor && owners.filter((node) => excused.includes(node)).length === factor
+  const half = all.owners.length === all.factor - 1 ? local.find(isHalf) : undefined
+  const skipped = isBuiltInKeyspace(keyspace) ? excused : (half?.owners ?? [])
+  return [
+    ...local.filter(({ owners }) => !owners.some((node) => uninvolved.includes(node))),
+    { ...all, owners: all.owners.filter((node) => !skipped.includes(node)) },
+  ]
 }
 
 /** Adds owners to `required`, in their order, until one of them is in every quorum of each group. */

@@ -1,6 +1,8 @@
 // The check that every change of owners passes: a quorum of the replicas that keep a range must be up and complete. They
 // have streamed what the old quorums acknowledged, so nothing then depends on the replicas that give the range up.
 //
+// Half of them suffice if the rest are in data centres that the move does not involve (uninvolved-nodes.ts).
+//
 // The leader checks before reads switch and before the old owners stop receiving writes, and each node checks again before
 // it deletes a range (move-cleanup.ts). A movement waits for replicas that are down or incomplete. If too many are lost,
 // it is reverted where that helps, and otherwise proceeds after a snapshot.
@@ -15,6 +17,7 @@ import { quorum } from "../cluster/consistency.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
 import { isLost, subjectsOf } from "../cluster/moves.ts"
 import { rangeOfPlaced } from "../cluster/placement.ts"
+import { areEnough, excusedNodes } from "./uninvolved-nodes.ts"
 
 type Aliveness = Pick<Liveness, "isAlive">
 
@@ -38,6 +41,7 @@ export function shortfalls(
     ({ table, cause }) => table.keyspace === keyspace && table.kind === "table" && cause !== "doubt",
   )
   const byTable = [[], ...Map.groupBy(marks, ({ table }) => table).values()]
+  const excused = excusedNodes(snapshot, liveness)
   return snapshot.ranges(keyspace).flatMap((placed) => {
     const keepers = keepersOf(placed.placement) ?? []
     const left = keepers.filter((node) => !isLost(snapshot, node))
@@ -45,7 +49,8 @@ export function shortfalls(
       splitAtMarks(own, rangeOfPlaced(placed)).flatMap((range) => {
         const incomplete = incompleteIn(own, range)
         const awaited = left.filter((node) => !liveness.isAlive(node) || incomplete.includes(node))
-        return left.length - awaited.length >= quorum(keepers.length) ? [] : { keyspace, range, awaited }
+        const isUsable = (node: NodeId): boolean => left.includes(node) && !awaited.includes(node)
+        return areEnough(keyspace, keepers, isUsable, excused) ? [] : { keyspace, range, awaited }
       }),
     )
   })
@@ -101,9 +106,12 @@ export function dependsOnNewOwners(
 export function snapshotTakers(snapshot: Snapshot, liveness: Aliveness): DroppedReplicas | null {
   const earlier = new Map(Object.entries(snapshot.move?.dropped ?? {}))
   const takers = new Map<string, readonly NodeId[]>()
+  const excused = excusedNodes(snapshot, liveness)
+  const isUp = (node: NodeId): boolean => !isLost(snapshot, node) && liveness.isAlive(node)
   for (const keyspace of snapshot.schema.keyspaces.keys()) {
     const holders = snapshot
       .ranges(keyspace)
+      .filter(({ placement }) => !areEnough(keyspace, placement.read, isUp, excused))
       .flatMap(({ placement: { read, next } }) => lastHolders(snapshot, read, next, liveness))
     if (holders.length > 0) takers.set(keyspace, [...new Set([...(earlier.get(keyspace) ?? []), ...holders])])
   }

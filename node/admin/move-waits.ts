@@ -3,7 +3,9 @@
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Move } from "../../coordinator/cluster/move.ts"
 import { isLost, subjectsOf } from "../../coordinator/cluster/moves.ts"
+import { isTrueOfQuorums } from "../../coordinator/moves/move-ranges.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
+import { excusedNodes } from "../../coordinator/moves/uninvolved-nodes.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OperationError } from "./operation-error.ts"
 import { MOVE_NAMES } from "../operations/movements.ts"
@@ -66,14 +68,18 @@ export function moveName({ nodes }: Snapshot, { kind, node, companions }: Move):
 
 /**
  * Returns the down nodes that block the movement. Every movement ends with a cleanup on all token
- * owners, so an owner that is down blocks it, unless that owner has already cleaned up or was declared permanently
- * lost.
+ * owners, so an owner that is down blocks it, unless that owner has already cleaned up, was declared permanently
+ * lost, or is in a data centre that the movement can do without.
  */
 export function awaitedDownNodes({ metadata, isAlive }: Pick<WaitParts, "metadata" | "isAlive">): number[] {
   const snapshot = metadata.current()
   const { move } = snapshot
+  const excusable = excusedNodes(snapshot, { isAlive })
+  const hasEnoughOwners = (): boolean =>
+    move?.step === "clean" || isTrueOfQuorums(snapshot, { isAlive }, (node) => isAlive(node) || isLost(snapshot, node))
+  const excused = excusable.length > 0 && hasEnoughOwners() ? excusable : []
   const isAwaited = (node: number): boolean =>
-    !isLost(snapshot, node) && !(move?.step === "clean" && move.done.includes(node))
+    !isLost(snapshot, node) && !excused.includes(node) && !(move?.step === "clean" && move.done.includes(node))
   return [...snapshot.nodes.values()]
     .filter(
       ({ node, tokens }) => (tokens.length > 0 || subjectsOf(move).includes(node)) && isAwaited(node) && !isAlive(node),

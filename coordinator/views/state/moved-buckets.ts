@@ -44,7 +44,7 @@ export function lackingAbroad(previous: Snapshot, next: Snapshot, view: TableSch
 
 /**
  * Returns the replicas that the changes may have left without acknowledged writes, or null if any may be
- * (waits/handover.ts). A node may miss a whole movement, but a quorum of every range sees its switch step.
+ * (waits/handover.ts). A node may miss a whole movement, but every quorum has a node that saw its switch step.
  */
 export function lackingAfter(previous: Snapshot, next: Snapshot, view: TableSchema): readonly number[] | null {
   const [before, { move }] = [previous.move, next]
