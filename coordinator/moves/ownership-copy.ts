@@ -23,6 +23,7 @@ import { overlaps } from "../../data/ring/range-set.ts"
 import { isLost } from "../cluster/moves.ts"
 import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import { nodeName } from "../cluster/node-names.ts"
+import type { Relay } from "./centre-relay.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
@@ -40,6 +41,8 @@ export interface OwnershipCopyPlan {
   sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Pick<Liveness, "isAlive">): Sources
   /** Set by a refill, which copies one table or the Paxos state, and has already chosen the incomplete sources. */
   readonly refill?: ChosenSources
+  /** Set by a move. */
+  readonly relay?: Relay
   /** Called at the start, with a function that returns the part that is done. */
   begun?(measure: () => number): void
   /** Returns false once the copy is no longer needed. */
@@ -215,7 +218,7 @@ export class OwnershipCopy {
 
   async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
     const { metadata } = this.#deps
-    const { snapshot, checkpoint, shouldContinue } = this.#plan
+    const { snapshot, checkpoint, shouldContinue, relay } = this.#plan
     if (wanted.length === 0) return
     const { since } = snapshot.placement(table.keyspace, 0, 0)
     const ranges = checkpoint.rangesOf(table.id, since, wanted)
@@ -227,13 +230,22 @@ export class OwnershipCopy {
     const copy = new TableCopy(this.#deps, {
       ...plan,
       ranges,
-      sources: async (range) =>
-        chosen.choices.find((each) => each.needsSuspects && each.suspects.length > 0 && overlaps([each.range], range))
-          ?.complete ?? this.#sources(table.keyspace, table, range),
+      sources: async (range) => {
+        const choice = chosen.choices.find(
+          (each) => each.needsSuspects && each.suspects.length > 0 && overlaps([each.range], range),
+        )
+        if (choice !== undefined) return choice.complete
+        const fetcher = relay?.isRelayed(table, range) === true ? await relay.sourceOf(table, range) : null
+        return fetcher === null ? this.#sources(table.keyspace, table, range) : [fetcher]
+      },
       saveProgress: () => checkpoint.save(table.id, since, ranges),
     })
     this.stats.push(copy.stats)
-    await copy.run()
+    const fetched = ranges.filter(({ range }) => relay?.isRelayed(table, range) !== true)
+    await copy.run(fetched)
+    if (!shouldContinue()) return
+    relay?.fetched(table.id)
+    if (fetched.length < ranges.length) await copy.run()
   }
 }
 

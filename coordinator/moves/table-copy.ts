@@ -54,7 +54,7 @@ export class TableCopy {
   readonly stats: CopyStats
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
-  #remainingRanges: CopiedRange[]
+  #remainingRanges: CopiedRange[] = []
   /** The pages that are not durable yet. `#reached` holds the token that they reach in each range. */
   #chunk: ChunkPage[] = []
   #chunkBytes = 0
@@ -75,22 +75,22 @@ export class TableCopy {
     this.#deps = deps
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
-    this.#remainingRanges = ranges.filter(isUnfinished)
     this.stats = {
       keyspace: table.keyspace,
       table: table.name,
       rows: 0,
       bytes: 0,
       ranges: ranges.length,
-      rangesDone: ranges.length - this.#remainingRanges.length,
+      rangesDone: ranges.length - ranges.filter(isUnfinished).length,
     }
   }
 
   /**
-   * Resolves when all ranges are durable or the copy is no longer needed. Rejects on a disk error or a stalled page.
+   * Resolves when the chosen ranges are durable or the copy is no longer needed. Rejects on a disk error or a stalled page.
    */
-  async run(): Promise<void> {
+  async run(chosen: readonly CopiedRange[] = this.#plan.ranges): Promise<void> {
     const { files } = this.#deps
+    this.#remainingRanges = chosen.filter(isUnfinished)
     const end = files.suspendPurging(this.#plan.table.id)
     try {
       if (this.#plan.suspect === undefined)

@@ -73,6 +73,7 @@ export const SCRUB_REQUEST = {
   transfer: 29,
   buildLeaves: 30,
   health: 31,
+  fetched: 32,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

@@ -1,6 +1,7 @@
 // Sends a write to a remote data centre once. One replica there, the forwarder, passes it on to the others.
 //
 // 1. Only writes at local levels are forwarded. No remote replica counts for them, so no request depends on a forwarder.
+//    So are hints that several replicas lack (hints/shared-hints.ts).
 // 2. Each replica handles the coordinator's own message, as if it had come directly. It thus checks the coordinator's
 //    admission, epoch and clock, and responds to the coordinator, which stores a hint for a replica that does not.
 // 3. The coordinator sends the message directly to a replica that is late, because the forwarder may have died or be cut
@@ -15,7 +16,7 @@
 //   4       u16  count        0 in the messages that the forwarder sends
 //   6       count × u32       the nodes to which the receiver passes the message on
 //   then    message           with its own envelope (write-message.ts)
-import { ByteReader } from "../../data/support/bytes.ts"
+import { ByteReader, CorruptionError } from "../../data/support/bytes.ts"
 import { LANE, type Lane, type NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -27,6 +28,7 @@ import { REPLICA, WriteRecord } from "./write-record.ts"
 
 /** How much longer than a round trip a replica may take before the coordinator sends to it directly. */
 const RESEND_MS = 500
+const FORWARDED_VERBS: readonly number[] = [VERB.write, VERB.hint, VERB.traced]
 
 /** What stays the same on each step of a message's way. */
 interface Route {
@@ -52,6 +54,7 @@ export class WriteForwarding {
 
   /** Whether the replica gets the write through `send`. */
   covers(record: WriteRecord, node: NodeId): boolean {
+    if (record.isDelivery) return record.nodes.length > 1
     return !this.#view.counts(node, record.consistency) && isUpgradedTo("0.10.0", this.#view.snapshot())
   }
 
@@ -113,6 +116,8 @@ export class WriteForwarding {
     const others = Array.from({ length: reader.uint16("count") }, () => reader.uint32("node"))
     const message = reader.bytes(reader.remaining, "message")
     const route = { coordinator, lane: flags === LANE.bulk ? LANE.bulk : LANE.data, timeoutMs }
+    if (!FORWARDED_VERBS.includes(message[0] as number))
+      throw new CorruptionError("a forwarded message is not a write", at)
     for (const node of others) this.#post(node, [], route, message)
     this.#deps.router.deliver(coordinator, message)
   }
