@@ -4,9 +4,10 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { firstRows, operate, rowsOf, run, untilMembers } from "../simulated/members.ts"
+import { firstRows, operate, rowsOf, run, startOperation, untilMembers } from "../simulated/members.ts"
 import { downgradeAll } from "../simulated/previous-release.ts"
 import { EAST, WEST } from "./east-and-west.ts"
+import { ViewSession } from "../simulated/view-session.ts"
 
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7]
 const NEW_NODE = 7
@@ -182,4 +183,38 @@ test.each([
   cluster.heal()
   await cluster.wait(joined)
   await untilMembers(cluster, 6)
+})
+
+test("a write that only one node of west has survives the lowering of its factor", async () => {
+  const { cluster } = await start("'east': 2, 'west': 1", 4)
+  await run(
+    cluster,
+    1,
+    "ALTER KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 2}",
+  )
+  await untilMembers(cluster, 4)
+  // A replacement in east while west is away, and then the removal of a node in west, leave a QUORUM write like this.
+  await new ViewSession(cluster).writeBypassingViews("INSERT INTO ks.t (k, v) VALUES (0, 0)", [4])
+  await run(
+    cluster,
+    1,
+    "ALTER KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 1}",
+  )
+  await untilMembers(cluster, 4)
+  expect(await rowsOf(cluster, 1, "t", CONSISTENCY.localQuorum)).toEqual(firstRows(1))
+})
+
+test("a leaving node keeps its hints for a centre that is down, and names that centre's nodes", async () => {
+  const { cluster } = await start("'east': 2, 'west': 2")
+  cluster.node(3).hints.isEnabled = true
+  cluster.partition(EAST, WEST)
+  await untilVotesMove(cluster)
+  for (const k of KEYS) await run(cluster, 3, `INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`, CONSISTENCY.localQuorum)
+  const left = startOperation(cluster, 3, "decommission").catch(String)
+  await cluster.sleep(20_000)
+  expect(cluster.node(3).parts.mover.blockers).toEqual(WEST)
+  cluster.heal()
+  await cluster.wait(left)
+  await untilMembers(cluster, 5)
+  expect(await rowsOf(cluster, 4, "t", CONSISTENCY.localQuorum)).toEqual(firstRows(KEYS.length))
 })

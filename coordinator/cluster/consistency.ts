@@ -116,7 +116,7 @@ export function weakensQuorums(former: Replication, next: Replication, dataCente
   const weakens = (replicas: number, from: number, to: number): boolean =>
     Math.min(replicas - 1, outsideQuorum(from)) > outsideQuorum(to)
   return (
-    next.mergesCentres === true ||
+    next.shrinksCentre === true ||
     weakens(dataCenters.length, former.factor, next.factor) ||
     [...next.dataCenters].some(([name, factor]) =>
       weakens(dataCenters.filter((one) => one === name).length, former.dataCenters.get(name) ?? 0, factor),

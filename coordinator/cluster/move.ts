@@ -16,9 +16,6 @@ import type { ReplicationOptions } from "./replication.ts"
  */
 export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication" | "tokens"
 
-/** Earlier releases begin a move without `Move.centres`, and their entries must keep that result. */
-export const CENTRES_FROM_RELEASE = 14
-
 /** The state of the range movement in progress. */
 export interface Move {
   /**

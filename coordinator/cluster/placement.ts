@@ -150,7 +150,7 @@ export class TokenRing {
 
   #signature(replication: Replication): string {
     const options = [replication, replication.readers].map(
-      (one) => one && [one.kind, one.factor, one.isSpread, one.mergesCentres, [...one.dataCenters].sort()],
+      (one) => one && [one.kind, one.factor, one.isSpread, one.shrinksCentre, [...one.dataCenters].sort()],
     )
     return JSON.stringify([this.#since(replication), this.#isSwitched, options])
   }

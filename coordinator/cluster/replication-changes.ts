@@ -10,8 +10,8 @@ import { isBuiltInKeyspace } from "../../data/schema/built-in-keyspaces.ts"
 import type { Epoch, KeyspaceSchema, SchemaDescriptor } from "../../data/schema/schema.ts"
 import { ownValue } from "../../data/support/own-value.ts"
 import { assert } from "../../runtime/pure.ts"
-import { CENTRES_FROM_RELEASE, type Ownership } from "./move.ts"
-import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
+import type { Ownership } from "./move.ts"
+import { type Replication, type ReplicationOptions, hasHomes, parseReplication } from "./replication.ts"
 
 /** Serialized as JSON in the metadata state; property names are part of the format. */
 export interface Replications extends Pick<Ownership, "readReplications"> {
@@ -102,9 +102,11 @@ export function replicationIn(state: State, { name, replication }: KeyspaceSchem
   const former = { ...parseReplication(options, since), isSpread: isSpread && name !== state.spreadingKeyspace }
   // In the switch step, reads use the new options, and the old ones only determine the additional write replicas.
   if (state.move?.step === "switch") return { ...former, readers: altered }
-  const mergesCentres =
-    former.dataCenters.size > 1 && altered.kind === "simple" && (state.release ?? 0) >= CENTRES_FROM_RELEASE
-  return { ...altered, readers: former, ...(mergesCentres && { mergesCentres }) }
+  const isShrinking = former.dataCenters
+    .entries()
+    .some(([centre, factor]) => factor > (altered.dataCenters.get(centre) ?? 0))
+  const shrinksCentre = former.dataCenters.size > 1 && isShrinking && hasHomes(state)
+  return { ...altered, readers: former, ...(shrinksCentre && { shrinksCentre }) }
 }
 
 function formerOptions({ readReplications = {} }: State, keyspace: string): ReplicationOptions | undefined {

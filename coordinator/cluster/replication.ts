@@ -23,10 +23,10 @@ export interface Replication {
    */
   readonly readers: Replication | null
   /**
-   * Set while data is streamed for a change from several data centres to SimpleStrategy. A write may be in only one centre
+   * Set while data is streamed for a change that lowers the factor of one of several centres. A write may be only there
    * (docs/internals/movements-in-centres.md), where later moves would no longer look for it.
    */
-  readonly mergesCentres?: boolean
+  readonly shrinksCentre?: boolean
 }
 
 export const LOCAL_REPLICATION: Replication = {
@@ -82,7 +82,7 @@ export function factorOf(replication: Replication, dataCenter: string): number {
 }
 
 /**
- * Whether the data centres derive and build views on their own, as they do from 0.10.0. The metadata state machine
+ * Whether the data centres derive views and move ranges on their own, as they do from 0.10.0. The metadata state machine
  * asks this instead of the upgrade gate (release.ts), because a log entry must have the same result in every release.
  */
 export function hasHomes({ release = 0 }: { readonly release?: number }): boolean {

@@ -16,13 +16,13 @@ import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { ClusterDamage, type DamageChange, type DamageState, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import { withPlacedMachines } from "./machines.ts"
-import { CENTRES_FROM_RELEASE, type Move, type MoveChange, type Ownership } from "./move.ts"
+import type { Move, MoveChange, Ownership } from "./move.ts"
 import { applyMove, atCopyStart, checkNoLostNodes, ringMembers, withCentres } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Protection, UNPROTECTED, protectionAfter } from "./protection.ts"
 import { RELEASE } from "./release.ts"
 import { gapsBetween } from "./removal-gaps.ts"
-import type { Replication, ReplicationOptions } from "./replication.ts"
+import { type Replication, type ReplicationOptions, hasHomes } from "./replication.ts"
 import {
   type Replications,
   type SchemaChange,
@@ -261,8 +261,7 @@ function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch)
   const restored = reverted && { ...reverted, schemaEpoch: epoch }
   const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
   const isStart = change.kind === "beginMove" || change.kind === "beginJointMove"
-  if (isStart && next.move !== null && (state.release ?? 0) >= CENTRES_FROM_RELEASE)
-    next.move = withCentres(next.move, next.nodes, state.move)
+  if (isStart && next.move !== null && hasHomes(state)) next.move = withCentres(next.move, next.nodes, state.move)
   const members = next.nodes.map(({ node }) => node)
   const endsCleanup = state.move?.step === "clean" && state.move.handovers !== undefined && next.move === null
   const cleanup = endsCleanup ? { cleanup: { epoch, ringEpoch: state.ringEpoch } } : {}

@@ -14,7 +14,7 @@
 // 3. A file that cannot be read stays and is retried. A corrupt file is delivered up to the damage, then quarantined.
 //
 // INVARIANT: a hint that keeps failing does not block the hints behind it.
-import { WriteFailureError, type RequestError } from "../../cql/errors.ts"
+import { UnavailableError, WriteFailureError, type RequestError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/support/bytes.ts"
 import type { InternalSizes } from "../../data/support/internal-sizes.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/rows/mutation-updates.ts"
@@ -71,7 +71,8 @@ type HintOutcome = "taken" | "refused" | "never" | "none"
 function outcomeOf(error: RequestError | null): HintOutcome {
   if (error === null) return "taken"
   if (error instanceof UndeliverableError) return "never"
-  return error instanceof WriteFailureError ? "refused" : "none"
+  // A hint for a range that has moved needs a quorum of its owners, which says nothing about the peer.
+  return error instanceof WriteFailureError || error instanceof UnavailableError ? "refused" : "none"
 }
 
 export class HintDelivery {

@@ -30,6 +30,7 @@ import type { ViewWaits } from "../waits/view-waits.ts"
 import { basisOf, clearedListings, nextLevel, viewsOf, withUnverified } from "./refresh-levels.ts"
 import { type RefreshPage, type RefreshPageDeps, RefreshPages } from "./refresh-pages.ts"
 import { hasCurrentSources } from "./source-changes.ts"
+import { isUpgradedTo } from "../../cluster/release.ts"
 
 const POLL_MS = 250
 const CHECKPOINT_MS = 5000
@@ -203,7 +204,11 @@ export class RangeRefresh {
     const { self, metadata, liveness, isLeader } = this.#deps
     const snapshot = metadata.current()
     const keyspace = snapshot.schema.tableById(this.#job.view)?.keyspace
-    if (keyspace === undefined || snapshot.nodes.keys().every((node) => isInCentreOf(snapshot, keyspace, node)))
+    if (
+      keyspace === undefined ||
+      !isUpgradedTo("0.10.0", snapshot) ||
+      snapshot.nodes.keys().every((node) => isInCentreOf(snapshot, keyspace, node))
+    )
       return isLeader()
     const isWell = (node: number): boolean =>
       node === self ? liveness.isAvoided !== true : liveness.isAlive(node) && !liveness.isAiling(node)
