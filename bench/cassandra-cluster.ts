@@ -65,7 +65,7 @@ export class CassandraCluster {
  * Tokens that halve the widest ranges of the earlier nodes, so that 2, 4 or 8 nodes own equal shares. Cassandra's own
  * allocation can collide when the waits for gossip are shortened.
  */
-function tokensOf(index: number): bigint[] {
+export function tokensOf(index: number): bigint[] {
   const step = 2n ** 64n / BigInt(TOKENS)
   let offset = 1n - 2n ** 63n
   for (let bits = index, half = step / 2n; bits > 0; bits >>= 1, half /= 2n) if (bits % 2 === 1) offset += half

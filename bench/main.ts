@@ -7,6 +7,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   bulk: async (args) => (await import("./bulk.ts")).benchBulk(args),
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   copy: async (args) => (await import("./copy.ts")).benchCopy(args),
+  "data-centres": async (args) => (await import("./data-centres.ts")).benchDataCentres(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
   "expiring-rows": async (args) => (await import("./expiring-rows.ts")).benchExpiringRows(args),
   "full-node": async (args) => (await import("./full-node.ts")).benchFullNode(args),

@@ -58,6 +58,8 @@ interface Tuning {
   readonly main?: string
   /** Defaults to Murmur3Partitioner. */
   readonly partitioner?: string
+  /** Defaults to SimpleSnitch. */
+  readonly snitch?: string
   /** The address of a member of the cluster to join. By default the node starts a cluster of its own. */
   readonly seed?: string
   /** The SSTable format of Cassandra 5.0 and later. Defaults to bti. */
@@ -233,7 +235,8 @@ export class Cassandra {
   }
 }
 
-function findJars(): string {
+/** Returns the directory of the jars, and downloads them if they are missing. */
+export function findJars(): string {
   const given = process.env["CASSANDRA_JARS"]
   if (given !== undefined) return given
   const lib = join(CACHE, "lib")
@@ -326,7 +329,7 @@ function settings(directory: string, address: string, logins: boolean, tuning: T
     "storage_port: 7000",
     "native_transport_port: 9042",
     "start_native_transport: true",
-    "endpoint_snitch: SimpleSnitch",
+    `endpoint_snitch: ${tuning.snitch ?? "SimpleSnitch"}`,
     "auto_snapshot: false",
     ...(CASSANDRA_MAJOR < 5 ? SETTINGS_BEFORE_5 : SETTINGS_SINCE_5),
     ...(CASSANDRA_MAJOR < 5 ? [] : [`sstable: { selected_format: ${tuning.format ?? "bti"} }`]),
