@@ -15,6 +15,7 @@ export const LONGEST_FILES = [
   "crossed/crossed.processes",
   "s3/backup.processes",
   "upgrades/rolling-upgrade.processes",
+  "upgrades/two-centres.processes",
   "release/package.processes",
   "nexmark/nexmark.processes",
   "chaos/chaos.processes",
