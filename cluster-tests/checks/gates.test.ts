@@ -10,7 +10,7 @@ import { FILES, ROOT } from "./repository.ts"
 const EVERY_UPGRADE = [
   "coordinator/cluster/cluster-metadata.ts",
   "coordinator/cluster/release.ts",
-  "coordinator/cluster/snapshot.ts",
+  "coordinator/cluster/state-snapshot.ts",
   // Views are compiled again.
   "coordinator/views/jobs/view-rebuilds.ts",
   "node/admin/restore-controls.ts",

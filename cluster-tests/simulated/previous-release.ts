@@ -1,7 +1,7 @@
 // Makes a simulated cluster behave as it does during a rolling upgrade.
 import { type MockInstance, onTestFinished, vi } from "vitest"
 import { PREVIOUS_RELEASE } from "../../coordinator/cluster/release.ts"
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
 import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { RELEASE_OFFSET } from "../../node/members/heartbeats.ts"

@@ -5,7 +5,9 @@
 // therefore only add owners.
 import type { Change, Snapshot } from "./cluster-metadata.ts"
 import { isLost } from "./moves.ts"
-import { type MetadataState, applyChange, buildSnapshot } from "./snapshot.ts"
+import type { MetadataState } from "./metadata-state.ts"
+import { applyChange } from "./snapshot.ts"
+import { buildSnapshot } from "./state-snapshot.ts"
 
 /**
  * Whether the change takes a pending range from a node that stays a member. `before` is the snapshot of `state`.

@@ -3,7 +3,9 @@ import { DEFAULT_TABLE_OPTIONS } from "../../data/schema/table-options.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema/schema.ts"
 import type { NodeDescriptor } from "../../data/ring/topology.ts"
 import { StaleSchemaError } from "./cluster-metadata.ts"
-import { type MetadataState, applyChange, buildSnapshot, emptyState, discardsData } from "./snapshot.ts"
+import type { MetadataState } from "./metadata-state.ts"
+import { applyChange, emptyState, discardsData } from "./snapshot.ts"
+import { buildSnapshot } from "./state-snapshot.ts"
 
 function table(id: number, name: string, baseTable: number | null = null): TableDescriptor {
   const column = {

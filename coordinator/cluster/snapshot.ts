@@ -1,41 +1,30 @@
-// The cluster metadata state machine: the state as plain data, `applyChange` to apply one log entry to it, and
-// `buildSnapshot` to turn it into the Snapshot that the rest of the code queries. The functions are pure, so nodes that
+// The cluster metadata state machine: `applyChange` applies one log entry to the state (metadata-state.ts), of which
+// state-snapshot.ts builds the Snapshot that the rest of the code queries. The functions are pure, so nodes that
 // apply the same entries of the metadata log in the same order hold equal states. An epoch is a position in that log,
 // and a move is a range movement (moves.ts). For other terms, see docs/reference/glossary.md.
-import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { resultsFedBy } from "../../data/views/stages.ts"
 import { maxOf } from "../../data/support/arrays.ts"
-import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableId, TableSchema } from "../../data/schema/schema.ts"
+import type { Epoch, SchemaDescriptor, TableId } from "../../data/schema/schema.ts"
 import { changedDescriptors, withEditedTables } from "../../data/schema/schema-changes.ts"
-import { resolveSchema } from "../../data/schema/resolve-schema.ts"
-import { NO_ROLES, type RolesDescriptor } from "../../data/schema/roles.ts"
+import { NO_ROLES } from "../../data/schema/roles.ts"
 import { patchRoles } from "../../data/schema/roles-patch.ts"
 import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
-import type { NodeDescriptor, Placement } from "../../data/ring/topology.ts"
-import { type ViewBuild, buildsByView } from "./build-index.ts"
-import { ClusterDamage, type DamageChange, type DamageState, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
-import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
+import type { NodeDescriptor } from "../../data/ring/topology.ts"
+import type { ViewBuild } from "./build-index.ts"
+import { type DamageChange, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
+import { type Change, StaleSchemaError } from "./cluster-metadata.ts"
 import { withPlacedMachines } from "./machines.ts"
-import type { Move, MoveChange, Ownership } from "./move.ts"
-import { applyMove, atCopyStart, checkNoLostNodes, ringMembers, withCentres } from "./moves.ts"
-import { type PlacedRange, TokenRing } from "./placement.ts"
-import { type Protection, UNPROTECTED, protectionAfter } from "./protection.ts"
+import type { MoveChange } from "./move.ts"
+import { applyMove, atCopyStart, checkNoLostNodes, withCentres } from "./moves.ts"
+import { protectionAfter } from "./protection.ts"
 import { RELEASE } from "./release.ts"
 import { gapsBetween } from "./removal-gaps.ts"
-import { type Replication, type ReplicationOptions, hasHomes } from "./replication.ts"
-import {
-  type Replications,
-  type SchemaChange,
-  movedKeyspace,
-  replicationIn,
-  replicationsAfter,
-  revertedReplications,
-} from "./replication-changes.ts"
+import { hasHomes } from "./replication.ts"
+import { type SchemaChange, movedKeyspace, replicationsAfter, revertedReplications } from "./replication-changes.ts"
 import { patchSchema } from "./schema-patch.ts"
 import {
   type JobStep,
   NO_VIEW_JOBS,
-  type ViewJobsState,
   applyJobStep,
   applyViewChanges,
   isBuilt,
@@ -43,76 +32,11 @@ import {
   viewsOf,
 } from "./view-jobs.ts"
 import { withEmptiedViewsMarked } from "./emptied-views.ts"
-import { type FillRecords, NO_FILLS, recordsWithin, withFillRecord } from "./fill-records.ts"
+import { NO_FILLS, recordsWithin, withFillRecord } from "./fill-records.ts"
 import { withEpochs } from "./table-epochs.ts"
-import { HomeRing, changesScope, homeTablesOf } from "./home.ts"
-
-/**
- * The complete cluster metadata at one epoch. It is stored in the metadata state file and sent to followers that need
- * to catch up. Serialized as JSON; property names, including those of nested types, are part of the format.
- */
-export interface MetadataState extends Ownership, Replications {
-  readonly clusterName: string
-  /** Distinguishes clusters that have the same name. */
-  readonly clusterId: string
-  /**
-   * Set when a cluster is created. A cluster without the mark may have gocql sessions that know every node, and gocql
-   * drops a whole address when one of its nodes disappears from the peers.
-   */
-  readonly gocqlByAddress?: true
-  /** The same for the releases of gocql that send no name. */
-  readonly namelessGocqlByAddress?: true
-  /** The number of the last release that every member has run (release.ts). Absent until the log has recorded one. */
-  readonly release?: number
-  readonly epoch: Epoch
-  readonly schemaEpoch: Epoch
-  /**
-   * Epoch of the last change of token ownership: of any node's tokens, state, data centre or rack, or of the step of a
-   * move.
-   */
-  readonly ringEpoch: Epoch
-  readonly schema: SchemaDescriptor
-  /** The highest node id that has ever been assigned. */
-  readonly lastNode: number
-  readonly viewBuilds: readonly ViewBuild[]
-  /** The cluster-wide operations on views (view-jobs.ts). Absent if the cluster has never had any such state. */
-  readonly viewJobs?: ViewJobsState
-  /** Absent if no view has ever filled a table. */
-  readonly fills?: FillRecords
-  /** Truncation epochs of tables that are not in the schema descriptor, such as those of system_traces, by table id. */
-  readonly systemTruncations: Readonly<Record<string, Epoch>>
-  /** The Raft term of the log entry at `epoch`. `voters` are the nodes that vote on the following entries. */
-  readonly term: number
-  readonly voters: readonly number[]
-  /** Absent unless the operator has chosen a data centre for most voters. */
-  readonly voterCentre?: string
-  /** The outcomes of each node's latest proposals, by node id, so that a resent proposal is applied only once. */
-  readonly proposers: Readonly<Record<string, Proposer>>
-  /** Absent if authentication has never been enabled. */
-  readonly roles?: RolesDescriptor
-  /** Epoch of the last change of roles. */
-  readonly rolesEpoch?: Epoch
-  /** Absent until a member has logins. */
-  readonly protection?: Protection
-  /** Absent if no replica has ever been incomplete. */
-  readonly damage?: DamageState
-  /** The epoch of the last fence, and that of the last change of owners before it. */
-  readonly fence?: { readonly epoch: Epoch; readonly ringEpoch: Epoch }
-  /** The same for the end of the last cleanup after a handover of views, which changed no owner either. */
-  readonly cleanup?: { readonly epoch: Epoch; readonly ringEpoch: Epoch }
-}
-
-/** The state for deduplicating the proposals of one node, which numbers them consecutively. */
-export interface Proposer {
-  /** Identifies the process that numbered the proposals. It increases with every restart of the node. */
-  readonly run: number
-  /** The proposer no longer waits for proposals below this number, so their outcomes have been dropped. */
-  readonly open: number
-  /**
-   * The outcome by proposal number: the epoch at which it was applied, 0 if it was rejected, or -1 if it was cancelled.
-   */
-  readonly outcomes: Readonly<Record<string, number>>
-}
+import { changesScope } from "./home.ts"
+import { type MetadataState, unfencedRingEpoch } from "./metadata-state.ts"
+import { buildSnapshot } from "./state-snapshot.ts"
 
 export function emptyState(clusterName: string, clusterId = ""): MetadataState {
   return {
@@ -284,10 +208,6 @@ function fenced(state: MetadataState): MetadataState {
   return { ...state, ringEpoch: epoch, fence: { epoch, ringEpoch: unfencedRingEpoch(state) } }
 }
 
-function unfencedRingEpoch({ fence, ringEpoch }: MetadataState): Epoch {
-  return fence?.epoch === ringEpoch ? fence.ringEpoch : ringEpoch
-}
-
 /**
  * The build statuses after a change of membership. A new node inherits SUCCESS for every view that is fully built,
  * because the move streams the view's rows to it.
@@ -427,162 +347,4 @@ export function discardsData(before: MetadataState, after: MetadataState): boole
       (table.indexes ?? []).some(({ id }) => !indexes.has(id))
     )
   })
-}
-
-/**
- * Builds the Snapshot of a state, as the node `self` sees it. `system` holds the built-in keyspaces. Unchanged parts are
- * reused from `previous`.
- */
-export function buildSnapshot(
-  state: MetadataState,
-  system: readonly KeyspaceSchema[],
-  previous: Snapshot | null,
-  self: number | null = null,
-): Snapshot {
-  const schema =
-    previous !== null && previous.schemaDescriptor === state.schema
-      ? previous.schema
-      : resolveSchema(state.schema, system, evaluatorOf, previous?.schema)
-  const centre = state.nodes.find(({ node }) => node === self)?.dataCenter ?? ""
-  return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null, centre)
-}
-
-class StateSnapshot implements Snapshot {
-  readonly state: MetadataState
-  readonly schema: Schema
-  readonly nodes: ReadonlyMap<number, NodeDescriptor>
-  readonly viewBuilds: ReadonlyMap<TableId, ReadonlyMap<number, "STARTED" | "SUCCESS">>
-  readonly damage: ClusterDamage
-  readonly homeRing: HomeRing
-  readonly #ring: TokenRing
-  #home: Snapshot | null = null
-  #homeTables: ReadonlySet<TableId> | null = null
-
-  constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null, centre: string) {
-    this.homeRing = previous?.homeRing.centre === centre ? previous.homeRing : new HomeRing(centre)
-    this.state = state
-    this.schema = schema
-    this.nodes =
-      previous?.state.nodes === state.nodes ? previous.nodes : new Map(state.nodes.map((node) => [node.node, node]))
-    this.viewBuilds = buildsByView(state.viewBuilds)
-    this.damage = new ClusterDamage(state.damage ?? NO_DAMAGE, schema, this.nodes)
-    const replications = new Map([...schema.keyspaces].map(([name, each]) => [name, replicationIn(state, each)]))
-    const earlier = previous === null ? null : previous.#ring
-    this.#ring = new TokenRing(
-      ringMembers(state),
-      replications,
-      state.ringEpoch,
-      state.move?.step === "switch",
-      earlier,
-    )
-  }
-
-  get epoch(): Epoch {
-    return this.state.epoch
-  }
-  get clusterName(): string {
-    return this.state.clusterName
-  }
-  get isUpgraded(): boolean {
-    return this.state.release === RELEASE
-  }
-  get schemaEpoch(): Epoch {
-    return this.state.schemaEpoch
-  }
-  get ringEpoch(): Epoch {
-    return this.state.ringEpoch
-  }
-  get cleanup(): MetadataState["cleanup"] {
-    return this.state.cleanup
-  }
-  get unfencedRingEpoch(): Epoch {
-    return unfencedRingEpoch(this.state)
-  }
-  get viewJobs(): ViewJobsState {
-    return this.state.viewJobs ?? NO_VIEW_JOBS
-  }
-  get fills(): FillRecords {
-    return this.state.fills ?? NO_FILLS
-  }
-  get voterCentre(): string | undefined {
-    return this.state.voterCentre
-  }
-  get move(): Move | null {
-    return this.state.move
-  }
-  get formerReplications(): ReadonlyMap<string, ReplicationOptions> {
-    return new Map(Object.entries(this.state.readReplications ?? {}))
-  }
-  get spreadKeyspaces(): readonly string[] | null {
-    return this.state.release === undefined ? null : (this.state.spreadKeyspaces ?? [])
-  }
-  get schemaDescriptor(): SchemaDescriptor {
-    return this.state.schema
-  }
-  get roles(): RolesDescriptor {
-    return this.state.roles ?? NO_ROLES
-  }
-  get rolesEpoch(): Epoch {
-    return this.state.rolesEpoch ?? 0
-  }
-  get protection(): Protection {
-    return this.state.protection ?? UNPROTECTED
-  }
-  get home(): Snapshot {
-    return (this.#home ??= new HomeSnapshot(this))
-  }
-  scopeOf({ id, keyspace }: Pick<TableSchema, "id" | "keyspace">): Snapshot {
-    this.#homeTables ??= homeTablesOf(this.state)
-    return this.#homeTables.has(id) && this.homeRing.cuts(this.#ring.replication(keyspace)) ? this.home : this
-  }
-  placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement {
-    return this.#ring.placement(keyspace, tokenHigh, tokenLow)
-  }
-  ranges(keyspace: string): readonly PlacedRange[] {
-    return this.#ring.ranges(keyspace)
-  }
-  ownersEpoch(keyspace: string): Epoch {
-    return this.#ring.ownersEpoch(keyspace)
-  }
-  replication(keyspace: string): Replication {
-    return this.#ring.replication(keyspace)
-  }
-  truncationEpoch(table: TableId): Epoch {
-    return this.schema.tableById(table)?.descriptor.truncationEpoch || (this.state.systemTruncations[table] ?? 0)
-  }
-}
-
-class HomeSnapshot extends StateSnapshot {
-  override readonly nodes: ReadonlyMap<number, NodeDescriptor>
-  readonly #whole: StateSnapshot
-
-  constructor(whole: StateSnapshot) {
-    const { state, schema, homeRing } = whole
-    super(state, schema, whole, homeRing.centre)
-    this.#whole = whole
-    this.nodes = new Map([...whole.nodes].filter(([, { dataCenter }]) => dataCenter === homeRing.centre))
-  }
-
-  override get home(): Snapshot {
-    return this
-  }
-  override scopeOf(table: Pick<TableSchema, "id" | "keyspace">): Snapshot {
-    return this.#whole.scopeOf(table)
-  }
-  override placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement {
-    const placement = this.#whole.placement(keyspace, tokenHigh, tokenLow)
-    return this.#isCut(keyspace) ? this.homeRing.placement(placement, this.nodes) : placement
-  }
-  override ranges(keyspace: string): readonly PlacedRange[] {
-    const ranges = this.#whole.ranges(keyspace)
-    return this.#isCut(keyspace) ? this.homeRing.ranges(ranges, this.nodes) : ranges
-  }
-  override replication(keyspace: string): Replication {
-    const replication = this.#whole.replication(keyspace)
-    return this.#isCut(keyspace) ? this.homeRing.replication(replication) : replication
-  }
-
-  #isCut(keyspace: string): boolean {
-    return this.homeRing.cuts(this.#whole.replication(keyspace))
-  }
 }

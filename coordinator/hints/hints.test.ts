@@ -8,7 +8,8 @@ import { type SimulatedProcess, type Simulation, createSimulation } from "../../
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { decodeHint, encodeSyncMark } from "./hint-file.ts"
 import { Hints, type HintsOptions } from "./hints.ts"
-import { applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
+import { applyChange, emptyState } from "../cluster/snapshot.ts"
+import { buildSnapshot } from "../cluster/state-snapshot.ts"
 import { UndeliverableError } from "../requests/failure.ts"
 import { TABLE_ID, deleteRow, insert, testSchema } from "../testing.ts"
 

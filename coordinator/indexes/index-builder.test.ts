@@ -10,7 +10,8 @@ import { MutationWriter } from "../../data/rows/mutation.ts"
 import { StoreRig } from "../../storage/testing-store.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
+import { applyChange, emptyState } from "../cluster/snapshot.ts"
+import { buildSnapshot } from "../cluster/state-snapshot.ts"
 import { IndexBuilder } from "./index-builder.ts"
 
 const INT = { kind: "native", name: "int" } as const

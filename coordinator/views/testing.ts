@@ -18,7 +18,9 @@ import {
 import { tokenOf } from "../../data/ring/token.ts"
 import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { Change, Snapshot } from "../cluster/cluster-metadata.ts"
-import { type MetadataState, applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
+import type { MetadataState } from "../cluster/metadata-state.ts"
+import { applyChange, emptyState } from "../cluster/snapshot.ts"
+import { buildSnapshot } from "../cluster/state-snapshot.ts"
 
 export const VIEW_ID = 1001
 

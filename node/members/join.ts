@@ -16,7 +16,7 @@
 import { dialectNamed } from "../../data/schema/dialect.ts"
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
 import { dialectMismatch } from "./dialect-agreement.ts"
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import type { NodeDescriptor } from "../../data/ring/topology.ts"
 import type { JoinNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"

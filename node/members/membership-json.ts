@@ -1,6 +1,6 @@
 // Serializes the metadata state for its file, exactly as JSON.stringify would. Every DROP and TRUNCATE saves the whole
 // state, which consists mostly of unchanged tables, so the bytes of each table are kept.
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import { pushAll } from "../../data/support/arrays.ts"
 import { memoized } from "../../data/schema/schema-changes.ts"
 import { Buffer } from "../../runtime/pure.ts"

@@ -2,7 +2,7 @@
 // starts any node, so it fetches the metadata state as a non-member does (member-request.ts). Like a joining node
 // (find-cluster.ts), it asks the seeds and the members that dial its address, until a member responds.
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import { dialectNamed } from "../../data/schema/dialect.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"

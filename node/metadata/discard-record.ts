@@ -4,7 +4,8 @@
 //
 // The epoch is no record of the log, because damage to the last record can look like a torn write. The node would then
 // truncate a table again, with the rows that it has acknowledged since.
-import { type MetadataState, discardsData } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
+import { discardsData } from "../../coordinator/cluster/snapshot.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { LogFile } from "../raft/log-file.ts"

@@ -1,5 +1,5 @@
 // Shortens the metadata log once it has grown long, by saving the whole state in its place.
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import type { LogFile } from "../raft/log-file.ts"
 import type { Raft } from "../raft/raft.ts"
 import type { Proposal } from "./metadata-entry.ts"

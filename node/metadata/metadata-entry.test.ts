@@ -1,6 +1,7 @@
 import { expect, test } from "vitest"
 import type { Change } from "../../coordinator/cluster/cluster-metadata.ts"
-import { type MetadataState, emptyState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
+import { emptyState } from "../../coordinator/cluster/snapshot.ts"
 import { type Proposal, applyEntry } from "./metadata-entry.ts"
 
 const TRUNCATE: Change = { kind: "truncate", table: 7 }

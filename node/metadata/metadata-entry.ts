@@ -5,7 +5,8 @@
 // changes of leader. Only the first occurrence takes effect.
 import type { Change } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import { type MetadataState, type Proposer, applyChange } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState, Proposer } from "../../coordinator/cluster/metadata-state.ts"
+import { applyChange } from "../../coordinator/cluster/snapshot.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { LogEntry, LogStart } from "../raft/raft-log.ts"
 import type { SavedLog } from "../raft/saved-log.ts"

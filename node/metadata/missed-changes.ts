@@ -4,7 +4,8 @@
 // Most entries of the log, such as that of a new leader, change neither. A node whose disk cannot store them still has
 // them in memory, or the state that it has fetched, and goes on serving. An entry that it has only heard of may contain
 // anything.
-import { type MetadataState, discardsData } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
+import { discardsData } from "../../coordinator/cluster/snapshot.ts"
 import { maxOf } from "../../data/support/arrays.ts"
 import { canonicalJson } from "../../data/support/canonical-json.ts"
 import type { Epoch } from "../../data/schema/schema.ts"

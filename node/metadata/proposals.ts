@@ -9,7 +9,7 @@
 // A submitted change therefore has no outcome while no majority is reachable. A plain timeout would sometimes report
 // failure for a change that is committed later.
 import { type Change, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import { type Clock, resultWithin } from "../../runtime/clock.ts"
 import { OUTCOME, type Proposal } from "./metadata-entry.ts"

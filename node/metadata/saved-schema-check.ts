@@ -2,7 +2,7 @@
 //
 // Entries of the metadata log that may still be committed count too. Every node makes this check and talks only to
 // nodes of its own dialect, so it cannot end up with such a schema from a peer either.
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import { dialectConflict } from "../../data/schema/dialect-conflict.ts"
 import type { Dialect } from "../../data/schema/dialect.ts"
 import type { Disk } from "../../runtime/disk.ts"

@@ -1,5 +1,5 @@
 // Fetches the whole metadata state from a peer that is ahead, if the entries do not arrive through the log.
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import type { Epoch } from "../../data/schema/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 

@@ -1,6 +1,7 @@
 // Migrates the state file `metadata` of release 0.1.0, in which one fixed node ordered the metadata changes. The releases
 // up to 0.8.0 leave the file in that form until they save the whole state.
-import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
+import { applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
 import { withVectorsKept } from "../../cql/schema/upgraded-tables.ts"
 import { maxOf } from "../../data/support/arrays.ts"
 import type { Disk } from "../../runtime/disk.ts"

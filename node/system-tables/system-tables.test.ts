@@ -1,6 +1,7 @@
 import { inspect } from "node:util"
 import { expect, test } from "vitest"
-import { buildSnapshot, emptyState } from "../../coordinator/cluster/snapshot.ts"
+import { buildSnapshot } from "../../coordinator/cluster/state-snapshot.ts"
+import { emptyState } from "../../coordinator/cluster/snapshot.ts"
 import { ByteReader } from "../../data/support/bytes.ts"
 import type { RowSink } from "../../data/store/local-store.ts"
 import { visitMutation } from "../../data/rows/mutation.ts"

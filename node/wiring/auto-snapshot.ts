@@ -4,7 +4,7 @@
 //
 // A table opts out with allow_auto_snapshot = false, and a node with --no-auto-snapshot.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
-import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import type { MetadataState } from "../../coordinator/cluster/metadata-state.ts"
 import { isHidden } from "../../data/schema/logical-schema.ts"
 import type { Schema, TableDescriptor, TableSchema } from "../../data/schema/schema.ts"
 import { changedDescriptors } from "../../data/schema/schema-changes.ts"
