@@ -110,8 +110,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: "view-from-one-source",
     description: "A view is streamed from one replica.",
     file: "coordinator/moves/ownership-copy.ts",
-    right: "this.#sources(table.keyspace, table, range),",
-    wrong: "(await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
+    right: "this.#sources(table.keyspace, table, range)",
+    wrong: "(await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null",
     test: [VIEWS, "another is removed"],
   },
   {
