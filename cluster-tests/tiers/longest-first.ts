@@ -3,8 +3,15 @@ import { BaseSequencer, type TestSpecification } from "vitest/node"
 
 /** From the lists of slowest files that CI prints. A file that is missing here only starts later. */
 export const LONGEST_FILES = [
+  "stored-data/stored-data.slow",
+  "stored-data/recompiled-archives.slow",
+  "stored-data/every-archive.slow",
   "scenarios/seeds.slow",
+  "large-nodes/full-cluster.slow",
   "scenarios/operator.slow",
+  "fills/buckets.slow",
+  "transactions/on-commit-faults.slow",
+  "views/quorum-wait-faults.slow",
   "postgresql/random-queries.slow",
   "cql/one-node.slow",
   "postgresql/previews.slow",
@@ -16,6 +23,7 @@ export const LONGEST_FILES = [
   "s3/backup.processes",
   "upgrades/rolling-upgrade.processes",
   "upgrades/two-centres.processes",
+  "membership/several-nodes.processes",
   "release/package.processes",
   "nexmark/nexmark.processes",
   "chaos/chaos.processes",

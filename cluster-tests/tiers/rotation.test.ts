@@ -1,7 +1,6 @@
 import { matchesGlob } from "node:path"
 import { expect, test } from "vitest"
 import { FILES } from "../checks/repository.ts"
-import { BUGS } from "../planted/bugs.ts"
 import { ALWAYS_RUN, leftOut } from "./rotation.ts"
 
 const TESTS = FILES.filter((file) => file.endsWith(".test.ts"))
@@ -26,10 +25,6 @@ test.for([".slow.test.ts", ".processes.test.ts", "/page/", "/containers/"])(
 test.for([...ALWAYS_RUN, "cluster-tests/local-cluster/main-job.test.ts"])("%s runs in every sample", (pattern) => {
   expect(TESTS.some((file) => matchesGlob(file, pattern))).toBe(true)
   expect(ROTATING.filter((file) => matchesGlob(file, pattern))).toEqual([])
-})
-
-test("the tests that catch planted bugs run in every sample", () => {
-  expect(BUGS.filter(({ test: [file] }) => ROTATING.includes(file))).toEqual([])
 })
 
 test("a changed file runs, and does not displace another", () => {

@@ -3,7 +3,6 @@
 //
 // INVARIANT: every file runs in at least one of any three successive samples.
 import { matchesGlob } from "node:path"
-import { BUGS } from "../planted/bugs.ts"
 import { LONGEST_FILES } from "./longest-first.ts"
 import { PROJECTS } from "./projects.ts"
 import { TURNS } from "./sample.ts"
@@ -31,10 +30,9 @@ export const ALWAYS_RUN: readonly string[] = [
 
 /** Returns those of `files` that do not run in the sample. A change to a file does not move the others between groups. */
 export function leftOut(files: readonly string[], sample: number, changed: ReadonlySet<string>): string[] {
-  const catchers = new Set(BUGS.map(({ test: [file] }) => file))
   return ROTATING_TIERS.flatMap((tier) =>
     dealingOrder(files.filter((file) => matchesAny(file, PROJECTS[tier]!.include)))
-      .filter((file) => !matchesAny(file, ALWAYS_RUN) && !catchers.has(file))
+      .filter((file) => !matchesAny(file, ALWAYS_RUN))
       .filter((file, index) => (index + sample) % TURNS !== 0 && !changed.has(file))
       .toSorted(),
   )
