@@ -28,8 +28,8 @@ function git(cwd: string, args: readonly string[], variables: Readonly<Record<st
   })
 }
 
-test("the commits of the 12 hours before HEAD are recent, however long ago that was", () => {
-  expect(recentlyChanged(repositoryWith(0, 7, 9, 15, 20))).toEqual(new Set(["hour-9", "hour-15", "hour-20"]))
+test("the commits of the 4 hours before HEAD are recent, however long ago that was", () => {
+  expect(recentlyChanged(repositoryWith(0, 15, 17, 19, 20))).toEqual(new Set(["hour-17", "hour-19", "hour-20"]))
 })
 
 test("uncommitted changes are recent", () => {
@@ -39,10 +39,10 @@ test("uncommitted changes are recent", () => {
 })
 
 test.for([
-  [3, ["hour-15", "hour-20"]],
-  [1, ["hour-0", "hour-1", "hour-15", "hour-20"]],
+  [3, ["hour-17", "hour-20"]],
+  [1, ["hour-0", "hour-1", "hour-17", "hour-20"]],
 ] as const)("a clone of depth %i misses no change", ([depth, files]) => {
-  const directory = repositoryWith(0, 1, 15, 20)
+  const directory = repositoryWith(0, 1, 17, 20)
   git(directory, ["clone", `--depth=${depth}`, pathToFileURL(directory).href, "clone"])
   expect(recentlyChanged(join(directory, "clone"))).toEqual(new Set(files))
 })

@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process"
 
 /** Long enough for a series of commits that is tested as a whole. */
-const RECENT_SECONDS = 12 * 3600
+const RECENT_SECONDS = 4 * 3600
 
 /**
- * Returns the files that have uncommitted changes, or were changed by a commit of the 12 hours before HEAD. The period
+ * Returns the files that have uncommitted changes, or were changed by a commit of the 4 hours before HEAD. The period
  * ends at HEAD's commit date, so a replay finds the same files. If the history of a shallow clone ends within the
  * period, git reports every file as added there, so no change is missed.
  */
