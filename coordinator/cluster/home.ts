@@ -30,8 +30,8 @@ export function homeTablesOf(state: State): ReadonlySet<TableId> {
 
 /** Whether a table that exists in both states stays at home in only one. */
 export function changesScope(before: State, after: State): boolean {
-  if (before.schema === after.schema && before.release === after.release)
-    if (before.readReplications === after.readReplications) return false
+  const hasSameReaders = before.readReplications === after.readReplications
+  if (hasSameReaders && before.schema === after.schema && before.release === after.release) return false
   const changed = homeTablesOf(before).symmetricDifference(homeTablesOf(after))
   const idsOf = ({ schema }: State): Set<TableId> =>
     new Set(schema.keyspaces.flatMap(({ tables }) => tables.map(({ id }) => id)))

@@ -60,8 +60,9 @@ export class WriteRecord implements InFlight {
    * retries.
    */
   isDelivery = false
-  /** See Completion.isImport. */
+  /** See Completion.scope. */
   scope: Completion["scope"] = undefined
+  /** See Completion.isImport. */
   isImport = false
   /** See Completion.isSynced. */
   isSynced = false

@@ -42,7 +42,8 @@ function isDerived({ view, stage }: TableDescriptor): boolean {
   return view !== null || stage !== undefined
 }
 
-function inputIdsOf({ view, stage }: TableDescriptor): TableId[] {
+/** Returns the tables that a view or result table reads directly. */
+export function inputIdsOf({ view, stage }: TableDescriptor): TableId[] {
   if (view !== null) return [view.baseTable, ...viewParts(view).map(({ table }) => table)]
   return stage === undefined ? [] : [stage.source]
 }
